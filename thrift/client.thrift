@@ -721,6 +721,117 @@ struct ChangeMember {
   3: string why (min = "1", max = "1024"),
 }
 
+// --- named locks
+
+struct OpenLease {
+  /** Who it is, for people. */
+  1: string process (min = "1", max = "256"),
+  /** The lease ends after so long without a renewal. */
+  2: i32 ttl_ms = 10000 (min = "100", max = "600000"),
+}
+
+struct OfLease {
+  1: i64 lease (min = "1"),
+}
+
+struct Lease {
+  1: i64 lease,
+  /** Count it from when you sent the request. If it runs out before a renewal is answered, all locks of the lease are lost for good. */
+  2: i32 ttl_ms,
+  /** The numbers of requests whose locks an operator has taken away. They are lost: stop the work, and release them. */
+  3: list<i64> revoked,
+}
+
+struct AcquireLock {
+  1: i64 lease (min = "1"),
+  /** Count the requests of a lease from 1 on. If one is sent again, it finds its lock or its place in the queue. */
+  2: i64 number (min = "1"),
+  3: string name (check = "name", max = "200"),
+  /** Other shared requests may hold the lock at the same time. */
+  4: bool shared = false,
+  /** false: the lock is granted at once or not at all. */
+  5: bool queue = true,
+  /** How long this call waits. After that the request stays in the queue, until it is released. */
+  6: i32 wait_ms = 20000 (max = "60000"),
+  /** Up to 32 requests of this lease whose locks the caller keeps while it waits. Deadlocks are found by them. */
+  7: list<i64> holding = [],
+  /** The lock belongs to this transaction, and is released when all of its branches have ended. */
+  8: optional string xid (check = "xid"),
+  /** Who in the process wants it, for people. */
+  9: string owner = "" (max = "128"),
+  /** And for what. */
+  10: string note = "" (max = "256"),
+}
+
+/** busy: others are in the way, and it was not to queue. ended: it was released, revoked or refused before. After any state but held and waiting, release its number and go on with a new one. */
+enum LockState {
+  held = 1,
+  waiting = 2,
+  busy = 3,
+  deadlock = 4,
+  ended = 5,
+  transaction_not_open = 6,
+}
+
+/** Somebody who holds a lock or waits for it. */
+struct LockRequestShown {
+  /** Empty: its lease has ended, and its transaction has not yet. */
+  1: string process,
+  2: string owner,
+  3: string note,
+  4: bool shared,
+  /** 0: it waits. */
+  5: i64 token,
+  6: i64 asked_ms,
+  /** Empty: it belongs to no transaction. */
+  7: string xid,
+  /** Who has taken it away, and why; empty: nobody. */
+  8: string revoked,
+}
+
+struct LockAnswer {
+  1: LockState state = LockState.ended,
+  /** held: the fencing token, higher than those of all earlier holders, and below 2^53. */
+  2: optional i64 token,
+  /** waiting, busy, deadlock: one who holds the lock. */
+  3: optional LockRequestShown holder,
+  /** deadlock: a holder of each of these locks waits for the next one, and the caller holds the last. */
+  4: optional list<string> cycle,
+}
+
+struct ReleaseLock {
+  1: i64 lease (min = "1"),
+  2: i64 number (min = "1"),
+}
+
+struct ListLocks {
+  /** Only those whose names begin so. */
+  1: string prefix = "" (max = "200"),
+  2: i32 limit = 100 (min = "1", max = "1000"),
+}
+
+struct LockShown {
+  1: string name,
+  /** Those who hold it, then those who wait, in their order. */
+  2: list<LockRequestShown> queue,
+  /** How many more there are. */
+  3: i64 left_out,
+}
+
+struct Locks {
+  1: string node,
+  2: bool leading,
+  3: list<LockShown> locks,
+}
+
+struct RevokeLock {
+  1: string name (check = "name", max = "200"),
+  /** Only if it is still held under this token; 0: whoever holds it now. */
+  2: i64 token = 0,
+  3: string who (min = "1", max = "128"),
+  4: string why (min = "1", max = "1024"),
+}
+
 service Coordinator {
   /** Someone is there. Answered before any other work is waited for, and whoever leads. */
   Done ping(1: Nothing request),
@@ -789,6 +900,24 @@ service Coordinator {
   list<Answer> rollbacks(1: list<Rollback> request),
   list<Answer> outcomes(1: list<Question> request),
 
+  // --- named locks
+
+  /** Opens a lease, under which a process holds its locks. It outlives changes of the leader. */
+  Lease open_lease(1: OpenLease request) throws (1: Problem problem)
+    (http = "POST /v1/leases", role = "initiator", again = "harmless"),
+  /** Keeps a lease and all of its locks. not_found: they are lost. */
+  Lease renew_lease(1: OfLease request) throws (1: Problem problem)
+    (http = "POST /v1/leases/{lease}/renew", role = "initiator", again = "harmless"),
+  /** Ends a lease, and releases its locks. */
+  Done close_lease(1: OfLease request) throws (1: Problem problem)
+    (http = "DELETE /v1/leases/{lease}", role = "initiator", again = "harmless"),
+  /** Asks for a lock, and waits for it. First come, first served. */
+  LockAnswer acquire_lock(1: AcquireLock request) throws (1: Problem problem)
+    (http = "POST /v1/leases/{lease}/locks/{number}", role = "initiator"),
+  /** Releases a lock, or withdraws the request, also one that has not arrived yet. A lock that a transaction holds stays. */
+  Done release_lock(1: ReleaseLock request) throws (1: Problem problem)
+    (http = "DELETE /v1/leases/{lease}/locks/{number}", role = "initiator", again = "harmless"),
+
   // --- operators
 
   /** Transactions that this node knows, open ones first. */
@@ -806,6 +935,12 @@ service Coordinator {
   /** Pauses a saga, lets it go on, turns it back, skips a step, ends it as it is, or tries again at once what has failed. */
   Done act_on_saga(1: ActOnSaga request) throws (1: Problem problem)
     (http = "POST /v1/sagas/{saga}/act", role = "operator"),
+  /** Locks in the order of their names, with those who hold them and those who wait. */
+  Locks list_locks(1: ListLocks request) throws (1: Problem problem)
+    (http = "GET /v1/locks", role = "operator"),
+  /** Takes a lock from its holders. The next one gets it when they have released it, or after the time of their lease. */
+  Done revoke_lock(1: RevokeLock request) throws (1: Problem problem)
+    (http = "POST /v1/locks/revoke", role = "operator"),
   /** What has ended, as this node knows it: commits and ended sagas as every node, rollbacks and attempts if it led then. */
   History search_history(1: SearchHistory request) throws (1: Problem problem)
     (http = "GET /v1/history", role = "operator"),

@@ -235,6 +235,7 @@ class SingleCall final : public Call {
       if constexpr (requires { exchange_.request.node; }) text += " " + exchange_.request.node;
       if constexpr (requires { exchange_.request.xid; }) text += " " + exchange_.request.xid;
       if constexpr (requires { exchange_.request.saga; }) text += " " + exchange_.request.saga;
+      if constexpr (requires { exchange_.request.name; }) text += " " + exchange_.request.name;
       if constexpr (requires { exchange_.request.act; }) text += " " + to_string(exchange_.request.act);
       if constexpr (requires { exchange_.request.step; }) text += " " + exchange_.request.step;
       if constexpr (requires { exchange_.request.branch; }) text += " " + exchange_.request.branch;

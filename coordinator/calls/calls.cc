@@ -173,6 +173,25 @@ std::vector<Entry> all_calls() {
                                static_cast<std::uint32_t>(request.wait_ms), std::move(reply));
                }),
 
+      VOW_CALL(open_lease, [](Coordinator& at, const wire::OpenLease& request,
+                              Reply<wire::Lease> reply) { at.open_lease(request, std::move(reply)); }),
+      VOW_CALL(renew_lease, [](Coordinator& at, const wire::OfLease& request,
+                               Reply<wire::Lease> reply) { at.renew_lease(request, std::move(reply)); }),
+      VOW_CALL(close_lease, [](Coordinator& at, const wire::OfLease& request,
+                               Reply<wire::Done> reply) { at.close_lease(request, std::move(reply)); }),
+      VOW_CALL(acquire_lock,
+               [](Coordinator& at, const wire::AcquireLock& request, Reply<wire::LockAnswer> reply) {
+                 at.acquire_lock(request, std::move(reply));
+               }),
+      VOW_CALL(release_lock, [](Coordinator& at, const wire::ReleaseLock& request,
+                                Reply<wire::Done> reply) { at.release_lock(request, std::move(reply)); }),
+      VOW_CALL(revoke_lock, [](Coordinator& at, const wire::RevokeLock& request,
+                               Reply<wire::Done> reply) { at.revoke_lock(request, std::move(reply)); }),
+      VOW_CALL(list_locks,
+               [](Coordinator& at, const wire::ListLocks& request) {
+                 return listed(at, &wire::Locks::locks, at.list_locks(request));
+               }),
+
       VOW_CALL(begin_transaction,
                [](Coordinator& at, const wire::Begin& request) {
                  return at.begin(static_cast<std::uint32_t>(request.timeout_s));

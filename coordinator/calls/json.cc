@@ -197,7 +197,8 @@ std::int64_t JsonReader::number() {
     if (const auto parsed = parse_number(value.extract<std::string>()))
       number = static_cast<std::int64_t>(*parsed);
   }
-  const bool fits = number && (field.type.is_long || *number == static_cast<std::int32_t>(*number));
+  const Type& type = field.type.kind == Type::Kind::list ? *field.type.element : field.type;
+  const bool fits = number && (type.is_long || *number == static_cast<std::int32_t>(*number));
   if (!fits) expected(shown(value));
   return *number;
 }

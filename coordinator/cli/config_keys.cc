@@ -147,6 +147,11 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.sagas.http_timeout_ms; }, 10, hour},
     {"sagas.http_at_once_max", Kind::count, "1000", "such requests at a time, to one host",
      [](C& c) -> Target { return &c.sagas.http_at_once_max; }, 1, 100'000},
+    {"locks.requests_max", Kind::count, "100000",
+     "named locks that are held or waited for. One lease may have as many as are left for the others",
+     [](C& c) -> Target { return &c.locks.requests_max; }, 1, 1'000'000},
+    {"locks.leases_max", Kind::count, "10000", "leases: each process that takes named locks has one",
+     [](C& c) -> Target { return &c.locks.leases_max; }, 1, 1'000'000},
 
     {"history.bytes_max", Kind::size, "1GiB",
      "room on the disk for what has ended; commits, which are many, get half of it. 0: no history is kept",

@@ -13,6 +13,7 @@ vow_library(delivery
 # A node's coordinator: what leads, follows, answers and shows.
 vow_library(dispatch
   SOURCES
-    coordinator_loop.cc deadlocks.cc recent_transactions.cc leader.cc limits.cc looking.cc node_coordinator.cc operators.cc replica.cc
+    coordinator_loop.cc deadlocks.cc recent_transactions.cc leader.cc limits.cc lock_calls.cc lock_manager.cc
+    looking.cc node_coordinator.cc operators.cc replica.cc
     saga_driver.cc saga_programs.cc saga_showing.cc showing.cc step_caller.cc transactions.cc transactions_turn.cc waiters.cc
   DEPENDS delivery dispatch_words machine node)

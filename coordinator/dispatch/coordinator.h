@@ -50,6 +50,15 @@ class Coordinator {
   // Answers when the saga, of whichever kind, has ended, or after `wait_ms`.
   virtual void await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStandsDone done) = 0;
 
+  // --- named locks, as the interface file describes them
+  virtual void open_lease(const wire::OpenLease& request, Done<wire::Lease> done) = 0;
+  virtual void renew_lease(const wire::OfLease& request, Done<wire::Lease> done) = 0;
+  virtual void close_lease(const wire::OfLease& request, Done<wire::Done> done) = 0;
+  virtual void acquire_lock(const wire::AcquireLock& request, Done<wire::LockAnswer> done) = 0;
+  virtual void release_lock(const wire::ReleaseLock& request, Done<wire::Done> done) = 0;
+  virtual void revoke_lock(const wire::RevokeLock& request, Done<wire::Done> done) = 0;
+  [[nodiscard]] virtual std::vector<wire::LockShown> list_locks(const wire::ListLocks& request) const = 0;
+
   // --- transactions
   [[nodiscard]] virtual Result<Begun, Problem> begin(std::uint32_t timeout_s) = 0;
   [[nodiscard]] virtual txn::Answer enlist(const txn::Enlistment& enlistment) = 0;

@@ -24,7 +24,8 @@ Leader::Leader(const LeaderOptions& options, Term term, txn::Moment now, const m
     : options_(options),
       context_(term, now, machine, options.delivery, std::move(propose), random, *options.history),
       transactions_(options.transactions, context_, recent),
-      sagas_(context_, transactions_, {options.step_caller, options.requests_at_once_max}, random.fork()) {}
+      sagas_(context_, transactions_, {options.step_caller, options.requests_at_once_max}, random.fork()),
+      locks_(context_, transactions_) {}
 
 Result<SessionOpened, Problem> Leader::open_session(const OpenSession& request) {
   const Delivery& delivery = context_.delivery;
@@ -110,6 +111,8 @@ void Leader::applied(const machine::Command& command, machine::Effect effect) {
   if (const auto* acted = std::get_if<sagas::Acted>(&command)) sagas_.applied(*acted);
   if (const auto* added = std::get_if<sagas::AddStep>(&command)) sagas_.applied(*added);
   if (const auto* complete = std::get_if<sagas::Complete>(&command)) sagas_.applied(*complete);
+  if (const auto* record = std::get_if<locks::Record>(&command))
+    locks_.applied(*record, context_.machine.lock_effect());
   const auto* const with = std::get_if<machine::DecideWith>(&command);
   if (with != nullptr && effect == machine::Effect::refused) transactions_.refused(with->decide.xid);
   if (effect != machine::Effect::done) return;
@@ -181,6 +184,7 @@ void Leader::tick() {
   context_.propose_refused();
   transactions_.tick();
   sagas_.tick();
+  locks_.tick();
   context_.delivery.tick(context_.monotonic_ms());
 }
 
@@ -189,11 +193,15 @@ void Leader::end() {
   deliver();
   transactions_.end();
   sagas_.end();
+  locks_.end();
 }
 
 std::vector<Limit> Leader::limits() const {
   std::vector<Limit> all = transactions_.limits();
   all.push_back({"sessions.max", delivery().session_count(), options_.sessions_max});
+  all.push_back({"locks.leases_max", context_.machine.locks().leases().size(), options_.locks.leases_max});
+  all.push_back(
+      {"locks.requests_max", context_.machine.locks().entries().size(), options_.locks.requests_max});
   return all;
 }
 

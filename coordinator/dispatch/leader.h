@@ -4,8 +4,9 @@
 //   calls ──▶ a part ──▶ records ──▶ the log ──▶ applied() ──▶ the part ──▶ answers
 //                  └───▶ work for participants ──▶ delivery ──▶ what they confirm ──▶ the part
 //
-// Transactions are such a part (transactions.h), and sagas (saga_driver.h). Each has the same functions: for what clients ask,
-// carry_out(), tick(), end(), for what was applied, and for what was confirmed.
+// Transactions are such a part (transactions.h), and so are sagas (saga_driver.h) and locks (lock_manager.h). They have
+// the same functions, as far as they need them: for what clients ask, carry_out(), tick(), end(), for what was applied,
+// and for what was confirmed.
 //
 // The leader is deterministic: now() tells it the time, its owner provides randomness, and what is to be
 // replicated goes through `Propose`.
@@ -17,6 +18,7 @@
 #include "coordinator/dispatch/deadlocks.h"
 #include "coordinator/dispatch/leader_context.h"
 #include "coordinator/dispatch/limits.h"
+#include "coordinator/dispatch/lock_manager.h"
 #include "coordinator/dispatch/saga_driver.h"
 #include "coordinator/dispatch/transactions.h"
 
@@ -25,6 +27,7 @@ namespace vow::dispatch {
 struct LeaderOptions {
   TransactionsOptions transactions;
   DeliveryOptions delivery;
+  LockOptions locks;
   std::size_t sessions_max = 10'000;
   // For sagas' steps by HTTP; null: there is nobody who sends them. It outlives the leader.
   StepCaller* step_caller = nullptr;
@@ -57,6 +60,7 @@ class Leader {
   [[nodiscard]] const Transactions& transactions() const { return transactions_; }
   [[nodiscard]] SagaDriver& sagas() { return sagas_; }
   [[nodiscard]] const SagaDriver& sagas() const { return sagas_; }
+  [[nodiscard]] LockManager& locks() { return locks_; }
   [[nodiscard]] const Deadlocks& deadlocks() const { return deadlocks_; }
 
   // --- what became of proposals
@@ -76,6 +80,7 @@ class Leader {
   [[nodiscard]] Term term() const { return context_.term; }
   [[nodiscard]] const Delivery& delivery() const { return context_.delivery; }
   [[nodiscard]] const LeaderContext::Refusals& refusals() const { return context_.refusals(); }
+  void count_refusal(std::string_view setting) { context_.count_refusal(setting); }
   // The limits that concern all clients.
   [[nodiscard]] std::vector<Limit> limits() const;
   void check_invariants() const;
@@ -90,6 +95,7 @@ class Leader {
   LeaderContext context_;
   Transactions transactions_;
   SagaDriver sagas_;
+  LockManager locks_;
   Deadlocks deadlocks_;
   std::unordered_map<PollToken, PollDone> polls_;
   PollToken last_poll_;

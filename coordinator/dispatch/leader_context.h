@@ -84,7 +84,7 @@ class LeaderContext {
   Refusals refusals_{
       {"delivery.backlog_max", 0},         {"sagas.bytes_max", 0},       {"sessions.max", 0},
       {"transactions.decisions_max", 0},   {"transactions.open_max", 0}, {"transactions.resources_max", 0},
-      {"transactions.undelivered_max", 0},
+      {"transactions.undelivered_max", 0}, {"locks.leases_max", 0},      {"locks.requests_max", 0},
   };
 };
 

@@ -141,6 +141,11 @@ std::vector<Metric> NodeCoordinator::metrics() const {
             static_cast<double>(machine().sagas().size())),
       gauge("vow_sagas_bytes", "Size of their definitions, inputs and outputs",
             static_cast<double>(machine().sagas().bytes())),
+      gauge("vow_locks_held", "Holders of named locks", static_cast<double>(machine().locks().held())),
+      gauge("vow_locks_waiting", "Requests that wait for a named lock",
+            static_cast<double>(machine().locks().entries().size() - machine().locks().held())),
+      gauge("vow_leases", "Leases under which processes hold locks",
+            static_cast<double>(machine().locks().leases().size())),
       gauge("vow_committed_bits_bytes", "Memory for the committed bits of dropped decisions",
             static_cast<double>(decisions.bit_bytes())),
       counter("vow_records_applied_total", "Records of the replicated log that were applied",
@@ -195,6 +200,12 @@ void NodeCoordinator::add_metrics_of_leader(std::vector<Metric>& all) const {
       counter("vow_deadlocks_total",
               "Transactions that were told to give way, as they waited for each other across resources",
               leading_->deadlocks().found()));
+  const LockManager::Counters& of_locks = leading_->locks().counters();
+  all.push_back(counter("vow_locks_granted_total", "Named locks that were granted", of_locks.granted));
+  all.push_back(counter("vow_lock_deadlocks_total", "Requests for named locks that were refused as deadlocks",
+                        of_locks.deadlocks));
+  all.push_back(counter("vow_leases_expired_total",
+                        "Leases that expired while they held a lock or waited for one", of_locks.expired));
   const sagas::Attempts::Failing failing = leading_->sagas().attempts().failing();
   const std::string last_failed = "Steps of sagas whose last attempt failed, at doing or at undoing them";
   all.push_back(

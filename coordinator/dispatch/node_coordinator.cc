@@ -250,6 +250,7 @@ void NodeCoordinator::commit(Commit commit, AnswerDone done) {
       return done({txn::Verdict::overloaded, txn::Reason::members_too_old});
     commit.name.clear();
   }
+  if (leading_ && !machine().locks().requests_of(commit.xid).empty()) done = once_confirmed(std::move(done));
   if (leading_) return leading_->transactions().commit(std::move(commit), std::move(done));
   // Only the leader hears when the branches are done.
   const txn::Decision* decision = machine().decisions().find(commit.xid);

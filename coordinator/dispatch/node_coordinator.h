@@ -10,6 +10,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -63,6 +64,13 @@ class NodeCoordinator final : public Coordinator {
   void add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStandsDone done) override;
   void end_saga(const sagas::SagaId& saga, std::optional<std::string> undo, SagaStandsDone done) override;
   void await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStandsDone done) override;
+  void open_lease(const wire::OpenLease& request, Done<wire::Lease> done) override;
+  void renew_lease(const wire::OfLease& request, Done<wire::Lease> done) override;
+  void close_lease(const wire::OfLease& request, Done<wire::Done> done) override;
+  void acquire_lock(const wire::AcquireLock& request, Done<wire::LockAnswer> done) override;
+  void release_lock(const wire::ReleaseLock& request, Done<wire::Done> done) override;
+  void revoke_lock(const wire::RevokeLock& request, Done<wire::Done> done) override;
+  std::vector<wire::LockShown> list_locks(const wire::ListLocks& request) const override;
   Result<Begun, Problem> begin(std::uint32_t timeout_s) override;
   txn::Answer enlist(const txn::Enlistment& enlistment) override;
   txn::Answer vote(const txn::Vote& vote) override;
@@ -122,6 +130,13 @@ class NodeCoordinator final : public Coordinator {
   // question is about.
   [[nodiscard]] bool answer_at_once(const sagas::SagaId& saga, const SagaStandsDone& done,
                                     std::optional<std::size_t> step = {});
+  // Has the record replicated, and then calls `then` with its effect and `done`. If that fails, it tells `done` itself.
+  template <class Answer, class Then>
+  void record(locks::Record record, Done<Answer> done, Then then);
+  // For the commit of a transaction that has locks.
+  [[nodiscard]] AnswerDone once_confirmed(AnswerDone done);
+  void answer_acquire(const locks::Acquire& acquire, const locks::Effect& effect, std::uint32_t wait_ms,
+                      Done<wire::LockAnswer> done);
   // `node` is the member that is added, promoted or removed.
   void change_members(const raft::Membership& wanted, NodeId node, ForceDone done);
 
@@ -137,6 +152,12 @@ class NodeCoordinator final : public Coordinator {
   std::uint64_t handed_over_at_ms_ = 0;
   std::uint64_t followed_at_ms_ = 0;  // when this node was last seen not to lead
   Term time_set_in_;                  // the term in which this node, as leader, sets back the log's time
+  // Leases and requests for locks whose records are not applied yet. They count against the limits too.
+  struct {
+    std::size_t leases = 0;
+    std::size_t requests = 0;
+    std::map<locks::LeaseId, std::size_t> requests_of;
+  } proposed_;
   LimitWatch limit_watch_;
   std::function<void(const std::string&)> warn_ = [](const std::string&) {};
   bool draining_ = false;

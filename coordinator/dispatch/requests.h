@@ -64,9 +64,11 @@ struct Begun {
   txn::Xid xid;
 };
 
-using HistoryDone = std::function<void(Result<wire::History, Problem>)>;
+template <class Answer>
+using Done = std::function<void(Result<Answer, Problem>)>;
+using HistoryDone = Done<wire::History>;
 using wire::SagaStands;
-using SagaStandsDone = std::function<void(Result<SagaStands, Problem>)>;
+using SagaStandsDone = Done<SagaStands>;
 
 // What happened to a command. A command without a report is repeated, unless it is a saga's: see saga_driver.h.
 struct Report {
@@ -113,7 +115,7 @@ struct Polled {
   Term term;
   std::vector<Command> commands;
 };
-using PollDone = std::function<void(Result<Polled, Problem>)>;
+using PollDone = Done<Polled>;
 
 struct Commit {
   txn::Xid xid;

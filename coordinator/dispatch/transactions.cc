@@ -148,6 +148,11 @@ txn::Answer Transactions::look(const txn::Xid& xid) {
   return table_.outcome(xid, std::nullopt, txn::Asker::watcher, leader_.clock_ms());
 }
 
+bool Transactions::is_open(const txn::Xid& xid) {
+  return look(xid).verdict == txn::Verdict::open && xid.timeout_s <= options_.open.timeout_s_max &&
+         !table_.untimely(xid, leader_.clock_ms());
+}
+
 bool Transactions::retry(const txn::Xid& xid) { return leader_.delivery.retry(xid, leader_.monotonic_ms()); }
 
 std::vector<Limit> Transactions::limits() const {

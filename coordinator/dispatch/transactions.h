@@ -47,9 +47,13 @@ class Transactions {
                                     txn::Asker asker);
   // What a watcher is told. The question settles nothing.
   [[nodiscard]] txn::Answer look(const txn::Xid& xid);
+  // It is a transaction of this leader that has begun and may still be committed.
+  [[nodiscard]] bool is_open(const txn::Xid& xid);
   [[nodiscard]] bool retry(const txn::Xid& xid);
 
   // --- what happens
+  // `told` is called when a transaction has ended either way, and so have all branches that this leader knows of.
+  void on_finished(std::function<void(const txn::Xid&)> told) { on_finished_ = std::move(told); }
   void session_opened(txn::SessionNumber session);
   void decided(const txn::Decide& decide);
   // Its decision was refused on record.
@@ -110,6 +114,7 @@ class Transactions {
   RecentTransactions& recent_;
   txn::OpenTransactions table_;
   Waiters waiters_;
+  std::function<void(const txn::Xid&)> on_finished_ = [](const txn::Xid&) {};
   sagas::Room room_;
   std::unordered_map<txn::Xid, Told> told_;  // until it is on record, or all branches have undone their work
   Counters counters_;

@@ -51,6 +51,7 @@ void Transactions::settle(txn::Settled settled) {
   if (settled.answer.verdict == txn::Verdict::committed)
     ++(settled.finished ? counters_.finished : counters_.committed);
   if (!settled.finished) return;
+  on_finished_(settled.xid);
   if (settled.answer.verdict == txn::Verdict::rolled_back) ++counters_.rolled_back;
   if (settled.answer.verdict == txn::Verdict::rolled_back && settled.answer.unfinished > 0)
     ++counters_.unserved;

@@ -3,4 +3,4 @@ vow_library(machine
     command.cc
     machine.cc
     snapshot.cc
-  DEPENDS saga txn storage)
+  DEPENDS lock saga txn storage)

@@ -1,6 +1,7 @@
 #include "coordinator/machine/command.h"
 
 #include "coordinator/base/bytes.h"
+#include "coordinator/machine/lock_fields.h"
 #include "coordinator/machine/saga_fields.h"
 
 namespace vow::machine {
@@ -136,6 +137,46 @@ std::string write(const txn::SetTime& set) {
   ByteWriter out = begin(Kind::set_time);
   out.u64(set.stamp_ms);
   return out.take();
+}
+
+std::string write(const locks::OpenLease& open) {
+  ByteWriter out = begin(Kind::open_lease);
+  out.u64(open.stamp_ms);
+  out.u32(open.ttl_ms);
+  out.bytes(open.process);
+  return out.take();
+}
+
+std::string write(const locks::EndLease& end) {
+  ByteWriter out = begin(Kind::end_lease);
+  out.u64(end.lease.value());
+  out.u64(end.expired_in.value());
+  return out.take();
+}
+
+std::string write(const locks::Acquire& acquire) {
+  ByteWriter out = begin(Kind::acquire);
+  put(out, acquire);
+  return out.take();
+}
+
+std::string write(const locks::Release& release) {
+  ByteWriter out = begin(Kind::release);
+  put(out, release.request);
+  out.u8(release.by_leader ? 1 : 0);
+  return out.take();
+}
+
+std::string write(const locks::Revoke& revoke) {
+  ByteWriter out = begin(Kind::revoke);
+  out.bytes(revoke.name);
+  out.u64(revoke.token);
+  out.bytes(revoke.reason);
+  return out.take();
+}
+
+std::string write(const locks::Record& record) {
+  return std::visit([](const auto& each) { return write(each); }, record);
 }
 
 txn::Decide read_decide(ByteReader& in, bool& ok) {
@@ -278,6 +319,16 @@ std::optional<Command> read(Kind kind, ByteReader& in, bool& ok) {
       return read_add_step(in, ok);
     case Kind::complete:
       return sagas::Complete{get_saga_id(in)};
+    case Kind::open_lease:
+      return locks::OpenLease{in.u64(), in.u32(), std::string(in.bytes())};
+    case Kind::end_lease:
+      return locks::EndLease{locks::LeaseId(in.u64()), Term(in.u64())};
+    case Kind::acquire:
+      return get_acquire(in, ok);
+    case Kind::release:
+      return locks::Release{get_request(in), in.u8() == 1};
+    case Kind::revoke:
+      return locks::Revoke{std::string(in.bytes()), in.u64(), std::string(in.bytes())};
   }
   return std::nullopt;
 }

@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "coordinator/lock/records.h"
 #include "coordinator/machine/members.h"
 #include "coordinator/saga/records.h"
 #include "coordinator/txn/decision.h"
@@ -35,6 +36,12 @@ enum class Kind : std::uint8_t {
   add_step = 13,
   complete = 14,
   decide_step = 15,
+  // From version 4 on.
+  open_lease = 16,
+  end_lease = 17,
+  acquire = 18,
+  release = 19,
+  revoke = 20,
 };
 
 // Commits a transaction that has a name, with which sagas begin, or that is a step of a saga. The name is for people, and no
@@ -63,7 +70,7 @@ struct Describe {
 
 using Command = std::variant<txn::Decide, txn::Finish, txn::Advance, txn::Force, Found, Describe,
                              txn::SetTime, DecideWith, sagas::StepDone, sagas::StepUndone, sagas::TurnBack,
-                             sagas::Acted, sagas::AddStep, sagas::Complete>;
+                             sagas::Acted, sagas::AddStep, sagas::Complete, locks::Record>;
 
 [[nodiscard]] std::string encode(const Command& command);
 [[nodiscard]] std::string encode(const txn::Decide& decide);

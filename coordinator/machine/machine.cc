@@ -3,12 +3,25 @@
 #include "coordinator/base/bytes.h"
 #include "coordinator/base/checksum.h"
 #include "coordinator/base/plant.h"
+#include "coordinator/machine/lock_fields.h"
 #include "coordinator/machine/saga_fields.h"
 
 namespace vow::machine {
 namespace {
 
 Effect effect_if(bool done) { return done ? Effect::done : Effect::nothing; }
+
+// A sum, since each replica may have the records in other slots.
+std::uint64_t sum_of(const auto& records) {
+  std::uint64_t sum = 0;
+  for (std::size_t slot = 0; slot < records.slots(); ++slot) {
+    if (records.at(slot) == nullptr) continue;
+    ByteWriter one;
+    machine::put(one, *records.at(slot));
+    sum += checksum(one.view());
+  }
+  return sum;
+}
 
 }  // namespace
 
@@ -44,6 +57,10 @@ Effect Machine::apply(storage::LogPosition at, const Command& command) {
     Effect operator()(const sagas::Acted& acted) const { return of_saga(acted); }
     Effect operator()(const sagas::AddStep& added) const { return of_saga(added); }
     Effect operator()(const sagas::Complete& complete) const { return of_saga(complete); }
+    Effect operator()(const locks::Record& record) const {
+      machine.lock_effect_ = machine.locks_.apply(record, at.term);
+      return effect_if(machine.lock_effect_.kind == locks::Effect::Kind::done);
+    }
     Effect operator()(const txn::Finish& finish) const {
       machine.decisions_.finish(finish);
       return Effect::done;
@@ -78,16 +95,7 @@ std::uint64_t Machine::digest() const {
     out.u64(node.value());
     put(out, addresses);
   }
-  // A sum, since each replica may have them in other slots.
-  std::uint64_t sagas = 0;
-  for (std::size_t slot = 0; slot < sagas_.slots(); ++slot) {
-    const sagas::Sagas::Running* const running = sagas_.at(slot);
-    if (running == nullptr) continue;
-    ByteWriter one;
-    put(one, *running);
-    sagas += checksum(one.view());
-  }
-  out.u64(sagas);
+  out.u64(sum_of(sagas_) + sum_of(locks_.leases()) + sum_of(locks_.entries()) + locks_.counter());
   return checksum(out.view(), decisions_.digest());
 }
 

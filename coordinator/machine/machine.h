@@ -1,4 +1,4 @@
-// The replicated state of a cell: its identity, its members' addresses, all decisions, and all running sagas. PURE.
+// The replicated state of a cell: its identity, its members' addresses, all decisions, running sagas and locks. PURE.
 //
 // Every replica applies the same commands in the same order and comes to the same state; digest() says
 // whether they did.
@@ -7,6 +7,7 @@
 #include <optional>
 #include <string_view>
 
+#include "coordinator/lock/locks.h"
 #include "coordinator/machine/command.h"
 #include "coordinator/machine/members.h"
 #include "coordinator/saga/sagas.h"
@@ -35,6 +36,9 @@ class Machine {
   [[nodiscard]] const sagas::Sagas& sagas() const { return sagas_; }
   // The saga that the last command has ended. No part of the state.
   [[nodiscard]] const std::optional<sagas::Sagas::Running>& ended() const { return ended_; }
+  [[nodiscard]] const locks::Locks& locks() const { return locks_; }
+  // What the last record of locks did. No part of the state either.
+  [[nodiscard]] const locks::Effect& lock_effect() const { return lock_effect_; }
   [[nodiscard]] const Members& members() const { return members_; }
   // The last entry whose effect the state holds.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
@@ -47,11 +51,13 @@ class Machine {
     Members members;
     txn::Decisions::Frozen decisions;
     sagas::Sagas::Kept::Frozen sagas;
+    locks::Locks::Frozen locks;
   };
-  [[nodiscard]] Frozen freeze() { return {members_, decisions_.freeze(), sagas_.freeze()}; }
+  [[nodiscard]] Frozen freeze() { return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze()}; }
   void restore(Members members) { members_ = std::move(members); }
   [[nodiscard]] txn::Decisions& restoring() { return decisions_; }
   [[nodiscard]] bool restore(sagas::Sagas::Running one) { return sagas_.restore(std::move(one)); }
+  [[nodiscard]] locks::Locks& restoring_locks() { return locks_; }
 
  private:
   storage::LogPosition applied_;
@@ -59,6 +65,8 @@ class Machine {
   txn::Decisions decisions_;
   sagas::Sagas sagas_;
   std::optional<sagas::Sagas::Running> ended_;
+  locks::Locks locks_;
+  locks::Effect lock_effect_;
 };
 
 }  // namespace vow::machine

@@ -4,12 +4,22 @@
 
 #include "coordinator/base/bytes.h"
 #include "coordinator/base/check.h"
+#include "coordinator/machine/lock_fields.h"
 #include "coordinator/machine/saga_fields.h"
 
 namespace vow::machine {
 namespace {
 
-enum class Piece : std::uint8_t { head = 1, decisions = 2, bits = 3, resets = 4, sagas = 5 };
+enum class Piece : std::uint8_t {
+  head = 1,
+  decisions = 2,
+  bits = 3,
+  resets = 4,
+  sagas = 5,
+  leases = 6,
+  locks = 7,
+  lock_counter = 8
+};
 constexpr std::uint8_t version = 1;
 // A piece ends with the record that makes it this large.
 constexpr std::size_t piece_bytes = 256u << 10;
@@ -86,6 +96,31 @@ txn::Forced get_forced(ByteReader& in, bool& ok) {
   return forced;
 }
 
+// The next piece of these records, from `slot` on. None: there are no more, and `slot` is 0 again.
+std::optional<std::string> piece_of(Piece kind, const auto& records, std::size_t& slot) {
+  ByteWriter out = begin(kind);
+  const std::size_t empty = out.view().size();
+  for (; slot < records.slots() && out.view().size() < piece_bytes; ++slot) {
+    if (const auto* record = records.at(slot)) machine::put(out, *record);
+  }
+  if (out.view().size() > empty) return out.take();
+  slot = 0;
+  return std::nullopt;
+}
+
+std::string lock_counter_piece(std::uint64_t counter) {
+  ByteWriter out = begin(Piece::lock_counter);
+  out.u64(counter);
+  return out.take();
+}
+
+// Adds the leases or the requests of a piece, as `get` reads them.
+bool add_all(ByteReader& in, locks::Locks& to, auto get) {
+  bool ok = true;
+  while (ok && in.left() > 0) ok = to.add(get(in, ok)) && ok;
+  return ok && in.ok();
+}
+
 }  // namespace
 
 SnapshotWriter::SnapshotWriter(Machine::Frozen frozen) : frozen_(std::move(frozen)) {
@@ -115,8 +150,17 @@ std::optional<std::string> SnapshotWriter::next_piece() {
       slot_ = 0;
       [[fallthrough]];
     case Next::sagas:
-      if (auto piece = sagas()) return piece;
+      if (auto piece = piece_of(Piece::sagas, frozen_.sagas, slot_)) return piece;
+      next_ = Next::leases;
+      [[fallthrough]];
+    case Next::leases:
+      if (auto piece = piece_of(Piece::leases, frozen_.locks.leases, slot_)) return piece;
+      next_ = Next::locks;
+      [[fallthrough]];
+    case Next::locks:
+      if (auto piece = piece_of(Piece::locks, frozen_.locks.entries, slot_)) return piece;
       next_ = Next::end;
+      if (frozen_.locks.counter != 0) return lock_counter_piece(frozen_.locks.counter);
       [[fallthrough]];
     case Next::end:
       return std::nullopt;
@@ -174,15 +218,6 @@ std::string SnapshotWriter::bits() {
   return out.take();
 }
 
-std::optional<std::string> SnapshotWriter::sagas() {
-  ByteWriter out = begin(Piece::sagas);
-  const std::size_t empty = out.view().size();
-  for (; slot_ < frozen_.sagas.slots() && out.view().size() < piece_bytes; ++slot_) {
-    if (const sagas::Sagas::Running* running = frozen_.sagas.at(slot_)) machine::put(out, *running);
-  }
-  return out.view().size() == empty ? std::nullopt : std::optional(out.take());
-}
-
 bool SnapshotReader::take(std::string_view piece) {
   ByteReader in(piece);
   if (in.u8() != version) return false;
@@ -200,6 +235,13 @@ bool SnapshotReader::take(std::string_view piece) {
       return take_resets(rest);
     case Piece::sagas:
       return take_sagas(rest);
+    case Piece::leases:
+      return add_all(in, machine_->restoring_locks(), get_lease);
+    case Piece::locks:
+      return add_all(in, machine_->restoring_locks(), get_lock_entry);
+    case Piece::lock_counter:
+      machine_->restoring_locks().restore_counter(in.u64());
+      return in.at_end();
   }
   return false;
 }

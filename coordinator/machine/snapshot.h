@@ -25,10 +25,8 @@ class SnapshotWriter {
   [[nodiscard]] std::string resets() const;
   [[nodiscard]] std::string decisions();
   [[nodiscard]] std::string bits();
-  // None: there are no more.
-  [[nodiscard]] std::optional<std::string> sagas();
 
-  enum class Next : std::uint8_t { head, resets, decisions, bits, sagas, end };
+  enum class Next : std::uint8_t { head, resets, decisions, bits, sagas, leases, locks, end };
   Machine::Frozen frozen_;
   std::vector<std::uint32_t> places_;  // each resource's place in the snapshot, which has no gaps
   Next next_ = Next::head;

@@ -50,6 +50,12 @@ class Client {
   CallResult<wire::SagaStands> add_step(const wire::AddStep& request, CallTimeout timeout);
   CallResult<wire::SagaStands> end_saga(const wire::EndSaga& request, CallTimeout timeout);
   CallResult<wire::SagaStands> await_saga(const wire::AwaitSaga& request, CallTimeout timeout);
+  CallResult<wire::Lease> open_lease(const wire::OpenLease& request, CallTimeout timeout);
+  CallResult<wire::Lease> renew_lease(const wire::OfLease& request, CallTimeout timeout);
+  CallResult<wire::Done> close_lease(const wire::OfLease& request, CallTimeout timeout);
+  CallResult<wire::LockAnswer> acquire_lock(const wire::AcquireLock& request, CallTimeout timeout);
+  CallResult<wire::Done> release_lock(const wire::ReleaseLock& request, CallTimeout timeout);
+  CallResult<wire::Done> revoke_lock(const wire::RevokeLock& request, CallTimeout timeout);
   CallResult<wire::Begun> begin_transaction(const wire::Begin& request, CallTimeout timeout);
   CallResult<wire::Answer> enlist(const wire::Enlistment& request, CallTimeout timeout);
   CallResult<wire::Answer> vote(const wire::Vote& request, CallTimeout timeout);
@@ -72,6 +78,12 @@ class Client {
   void add_step(const wire::AddStep& request, CallTimeout timeout, Done<wire::SagaStands> done);
   void end_saga(const wire::EndSaga& request, CallTimeout timeout, Done<wire::SagaStands> done);
   void await_saga(const wire::AwaitSaga& request, CallTimeout timeout, Done<wire::SagaStands> done);
+  void open_lease(const wire::OpenLease& request, CallTimeout timeout, Done<wire::Lease> done);
+  void renew_lease(const wire::OfLease& request, CallTimeout timeout, Done<wire::Lease> done);
+  void close_lease(const wire::OfLease& request, CallTimeout timeout, Done<wire::Done> done);
+  void acquire_lock(const wire::AcquireLock& request, CallTimeout timeout, Done<wire::LockAnswer> done);
+  void release_lock(const wire::ReleaseLock& request, CallTimeout timeout, Done<wire::Done> done);
+  void revoke_lock(const wire::RevokeLock& request, CallTimeout timeout, Done<wire::Done> done);
   void begin_transaction(const wire::Begin& request, CallTimeout timeout, Done<wire::Begun> done);
   void enlist(const wire::Enlistment& request, CallTimeout timeout, Done<wire::Answer> done);
   void vote(const wire::Vote& request, CallTimeout timeout, Done<wire::Answer> done);

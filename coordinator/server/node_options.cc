@@ -37,6 +37,7 @@ dispatch::CoordinatorOptions coordinator_options(const ServeConfig& config, cons
   transactions.saga_bytes_max = config.sagas.bytes_max;
 
   options.leader.sessions_max = config.sessions.max;
+  options.leader.locks = {.requests_max = config.locks.requests_max, .leases_max = config.locks.leases_max};
   options.leader.requests_at_once_max = config.sagas.http_at_once_max;
   dispatch::DeliveryOptions& delivery = options.leader.delivery;
   delivery.session_expires_ms = config.sessions.expires_after_ms;

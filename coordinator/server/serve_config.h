@@ -79,6 +79,10 @@ struct ServeConfig {
     std::uint64_t http_timeout_ms = 0;
     std::uint64_t http_at_once_max = 0;
   } sagas;
+  struct Locks {
+    std::uint64_t requests_max = 0;
+    std::uint64_t leases_max = 0;
+  } locks;
   struct History {
     std::uint64_t bytes_max = 0;  // 0: none is kept
     std::uint64_t keep_ms = 0;

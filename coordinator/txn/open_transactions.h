@@ -224,9 +224,10 @@ class OpenTransactions {
   [[nodiscard]] Term own_term() const { return own_term_; }
   void check_invariants() const;
 
- private:
   // The refusal, if such a transaction cannot exist yet.
   [[nodiscard]] std::optional<Answer> untimely(const Xid& xid, std::uint64_t now_ms) const;
+
+ private:
   // The refusal of a transaction that was never heard of, if there is a reason for one.
   [[nodiscard]] std::optional<Answer> objection(const Xid& xid, std::uint64_t now_ms) const;
   [[nodiscard]] std::optional<Answer> objection(const std::string& resource) const;

@@ -1,6 +1,6 @@
 # The test kit as its users link it: a coordinator, and what moves it. It reaches into the core, where the shared library
 # shows nothing, so it goes with the static one.
-set(kit vow_sdk_testing vow_dispatch vow_dispatch_words vow_delivery vow_node vow_machine vow_saga vow_json vow_raft vow_calls vow_rpc
+set(kit vow_sdk_testing vow_dispatch vow_dispatch_words vow_delivery vow_node vow_machine vow_lock vow_saga vow_json vow_raft vow_calls vow_rpc
   vow_network_server vow_storage)
 list(TRANSFORM kit REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
 add_library(vow_module_testing STATIC ${kit})

@@ -2,7 +2,7 @@ vow_library(simulator SIMULATES
   SOURCES
     arguments.cc
     cell/cell_nemesis.cc cell/cell_operator.cc cell/cell_options.cc cell/cell_program.cc cell/cell_scenario.cc
-    cell/client.cc cell/database.cc cell/initiator.cc cell/outcome_checker.cc cell/participant.cc
+    cell/client.cc cell/database.cc cell/initiator.cc cell/lock_checker.cc cell/locker.cc cell/outcome_checker.cc cell/participant.cc
     cell/participant_endings.cc cell/participant_sagas.cc cell/process.cc cell/saga_checker.cc cell/watcher.cc cell/wire.cc
     cluster.cc event_queue.cc history.cc host.cc host_loop.cc imaged_log_store.cc ledger.cc linearizability.cc
     log_image.cc memory_medium.cc nemesis.cc network.cc operator.cc options.cc plants.cc register_machine.cc

@@ -66,6 +66,17 @@ class ScriptedCoordinator : public dispatch::Coordinator {
   void await_saga(const sagas::SagaId&, std::uint32_t, dispatch::SagaStandsDone done) override {
     done(dispatch::SagaStands());
   }
+  void open_lease(const wire::OpenLease&, dispatch::Done<wire::Lease> done) override { done(wire::Lease()); }
+  void renew_lease(const wire::OfLease&, dispatch::Done<wire::Lease> done) override { done(wire::Lease()); }
+  void close_lease(const wire::OfLease&, dispatch::Done<wire::Done> done) override { done(wire::Done()); }
+  void acquire_lock(const wire::AcquireLock&, dispatch::Done<wire::LockAnswer> done) override {
+    done(wire::LockAnswer());
+  }
+  void release_lock(const wire::ReleaseLock&, dispatch::Done<wire::Done> done) override {
+    done(wire::Done());
+  }
+  void revoke_lock(const wire::RevokeLock&, dispatch::Done<wire::Done> done) override { done(wire::Done()); }
+  std::vector<wire::LockShown> list_locks(const wire::ListLocks&) const override { return {}; }
   Result<dispatch::Begun, Problem> begin(std::uint32_t timeout_s) override { return on_begin(timeout_s); }
   txn::Answer enlist(const txn::Enlistment& enlistment) override { return on_enlist(enlistment); }
   txn::Answer vote(const txn::Vote& vote) override { return on_vote(vote); }

@@ -92,6 +92,7 @@ CellOptions draw_cell_options(const Options& options) {
       .sync_spread = random.chance(0.3) ? random.between(10'000, 200'000) : random.between(100, 10'000),
       .vacuum_after = random.chance(0.5) ? random.between(1, 5) * second : 0};
   cell.watch = random.between(50, 400) * millisecond;
+  cell.lockers = random.chance(0.5) ? random.between(2, 5) : 0;
   return cell;
 }
 

@@ -13,6 +13,7 @@ struct CellOptions {
   std::size_t resources = 0;
   std::size_t instances_max = 0;  // of one resource
   std::size_t initiators = 0;
+  std::size_t lockers = 0;
   Wire::Options wire;
   Client::Habits habits;
   Participant::Manners participant;

@@ -70,6 +70,11 @@ void CellScenario::begin(const Stage& stage) {
   const Client::Surroundings around{world_, *wire_, stage.cluster, checker_};
   add_participants(around, random);
   add_initiators(around, random);
+  for (std::size_t nth = 0; nth < options_.lockers; ++nth) {
+    lockers_.push_back(std::make_unique<Locker>(around, next_process_, fmt::format("locker{}", nth),
+                                                options_.habits, lock_checker_, business_, random.fork()));
+    next_process_ = next_process_.next();
+  }
   watcher_ = std::make_unique<Watcher>(around, next_process_, "watcher", options_.habits, options_.watch,
                                        business_, random.fork());
 
@@ -77,6 +82,7 @@ void CellScenario::begin(const Stage& stage) {
   std::vector<Database*> databases;
   for (const auto& each : participants_) victims.processes.push_back(each.get());
   for (const auto& each : initiators_) victims.processes.push_back(each.get());
+  for (const auto& each : lockers_) victims.processes.push_back(each.get());
   for (const auto& each : databases_) databases.push_back(each.get());
   victims.databases = databases;
   for (Client* process : victims.processes) process->start();
@@ -118,6 +124,7 @@ void CellScenario::add_initiators(const Client::Surroundings& around, Random& ra
 void CellScenario::settle() {
   for (const auto& each : participants_) each->behave();
   for (const auto& each : initiators_) each->finish_with(2);
+  for (const auto& each : lockers_) each->finish();
   operator_->settle();
   nemesis_->heal_all();
 }
@@ -137,6 +144,9 @@ std::optional<std::string> CellScenario::what_is_missing() {
 }
 
 std::optional<std::string> CellScenario::what_users_miss() const {
+  for (const auto& each : lockers_) {
+    if (!each->is_through()) return fmt::format("{} waits for its locks", each->name());
+  }
   for (const auto& each : initiators_) {
     if (!each->is_through()) return fmt::format("{} waits for its transactions", each->name());
   }
@@ -163,6 +173,8 @@ std::optional<std::string> CellScenario::what_leader_misses() const {
   }
   if (const std::size_t running = coordinator_of(*leader).machine().sagas().size(); running > 0)
     return fmt::format("{} sagas run", running);
+  const locks::Locks& locks = coordinator_of(*leader).machine().locks();
+  if (locks.entries().size() + locks.leases().size() > 0) return "locks or leases are left";
   if (leading.delivery().undelivered() > 0) return "commands are undelivered";
   const std::size_t unfinished = coordinator_of(*leader).machine().decisions().unfinished();
   if (unfinished > 0) return fmt::format("{} decisions are unfinished", unfinished);

@@ -10,6 +10,7 @@
 #include "tests/sim/cell/cell_nemesis.h"
 #include "tests/sim/cell/cell_operator.h"
 #include "tests/sim/cell/cell_options.h"
+#include "tests/sim/cell/locker.h"
 #include "tests/sim/cell/watcher.h"
 #include "tests/sim/scenario.h"
 
@@ -24,6 +25,7 @@ class CellScenario final : public Scenario {
   [[nodiscard]] std::unique_ptr<Program> make_beginning(bool founds) override;
   void applying(storage::LogPosition at, std::string_view command) override {
     checker_.applying(at, command);
+    lock_checker_.applying(at, command);
   }
   // A digest goes over all decisions.
   [[nodiscard]] std::uint64_t compare_every() const override { return 8; }
@@ -44,12 +46,14 @@ class CellScenario final : public Scenario {
   World& world_;
   const CellOptions options_;
   OutcomeChecker checker_;
+  LockChecker lock_checker_{world_, checker_};
   Cluster* cluster_ = nullptr;
   std::unique_ptr<Wire> wire_;
   Business business_;
   std::vector<std::unique_ptr<Database>> databases_;
   std::vector<std::unique_ptr<Participant>> participants_;
   std::vector<std::unique_ptr<Initiator>> initiators_;
+  std::vector<std::unique_ptr<Locker>> lockers_;
   std::unique_ptr<Watcher> watcher_;
   std::unique_ptr<CellNemesis> nemesis_;
   std::unique_ptr<CellOperator> operator_;

@@ -46,6 +46,14 @@ void Client::ask(NodeId to, Time patience, Request<T> request, std::function<voi
   });
 }
 
+// For the calls of a Locker.
+template void Client::ask(NodeId, Time, Request<Result<wire::Lease, Problem>>,
+                          std::function<void(std::optional<Result<wire::Lease, Problem>>)>);
+template void Client::ask(NodeId, Time, Request<Result<wire::LockAnswer, Problem>>,
+                          std::function<void(std::optional<Result<wire::LockAnswer, Problem>>)>);
+template void Client::ask(NodeId, Time, Request<Result<wire::Done, Problem>>,
+                          std::function<void(std::optional<Result<wire::Done, Problem>>)>);
+
 void Client::ask_about(NodeId to, Time patience, Request<txn::Answer> request, Answered done) {
   ask<txn::Answer>(to, patience, std::move(request),
                    [this, to, done = std::move(done)](const std::optional<txn::Answer>& answer) {

@@ -41,7 +41,11 @@ class Client : public Process {
 
  protected:
   using Answered = std::function<void(const std::optional<txn::Answer>&)>;
+  template <class T>
+  using Request = std::function<void(dispatch::NodeCoordinator&, std::function<void(T)>)>;
 
+  template <class T>
+  void ask(NodeId to, Time patience, Request<T> request, std::function<void(std::optional<T>)> done);
   void vote(const txn::Vote& vote, Answered done);
   void enlist(const txn::Enlistment& enlistment, Answered done);
   void commit(const dispatch::Commit& commit, Time patience, Answered done);
@@ -86,11 +90,7 @@ class Client : public Process {
     NodeId leader;
     bool leads = false;
   };
-  template <class T>
-  using Request = std::function<void(dispatch::NodeCoordinator&, std::function<void(T)>)>;
 
-  template <class T>
-  void ask(NodeId to, Time patience, Request<T> request, std::function<void(std::optional<T>)> done);
   void ask_about(NodeId to, Time patience, Request<txn::Answer> request, Answered done);
   void open_session();
   void poll();

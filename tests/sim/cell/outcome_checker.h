@@ -48,6 +48,9 @@ class OutcomeChecker {
   // A node gave this answer, whether or not it arrives; `of`: about this preparation.
   void told(NodeId node, const txn::Xid& xid, const std::optional<txn::Preparation>& of,
             const txn::Answer& answer);
+  // Somebody relies on it that the transaction, or this preparation, is never committed.
+  void said_rolled_back(const std::string& who, const txn::Xid& xid,
+                        const std::optional<txn::Preparation>& of);
   // An enlistment was answered, which says less about the transaction.
   void told_enlisting(NodeId node, const txn::Xid& xid, const txn::Answer& answer);
   // Somebody who may settle the transaction asks a node about it.
@@ -86,8 +89,6 @@ class OutcomeChecker {
   bool decided(storage::LogPosition at, const txn::Decide& decide);
   void finished(const txn::Finish& finish);
   void said_committed(const std::string& who, const txn::Xid& xid, const std::optional<txn::Preparation>& of);
-  void said_rolled_back(const std::string& who, const txn::Xid& xid,
-                        const std::optional<txn::Preparation>& of);
 
   void said_forgotten(const std::string& who, const txn::Xid& xid, txn::Reason reason) const;
 

@@ -1,0 +1,42 @@
+// The numbers of a lease's requests that have arrived. A process counts up from 1, so they make few ranges.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <vector>
+
+namespace vow::locks {
+
+struct UsedNumbers {
+  // Beyond this the lowest gap counts as used. A request that comes so late is refused, which is safe.
+  static constexpr std::size_t ranges_max = 256;
+
+  struct Range {
+    std::uint64_t first = 0;
+    std::uint64_t last = 0;
+  };
+  std::vector<Range> ranges;  // ascending, with gaps between them
+
+  // False if it was used before.
+  bool use(std::uint64_t number) {
+    auto at = std::ranges::lower_bound(ranges, number, {}, &Range::last);
+    if (at != ranges.end() && at->first <= number) return false;
+    Range joined{number, number};
+    if (at != ranges.end() && at->first == number + 1) {
+      joined.last = at->last;
+      at = ranges.erase(at);
+    }
+    if (at != ranges.begin() && (at - 1)->last + 1 == number) {
+      (at - 1)->last = joined.last;
+    } else {
+      ranges.insert(at, joined);
+    }
+    if (ranges.size() > ranges_max) {
+      ranges[1].first = ranges[0].first;
+      ranges.erase(ranges.begin());
+    }
+    return true;
+  }
+};
+
+}  // namespace vow::locks
