@@ -2,7 +2,7 @@
 # reads the header alone.
 vow_library(sdk
   SOURCES core/actions.cc core/client.cc core/client_core.cc core/commands.cc core/context.cc core/deadlock_watch.cc core/doctor.cc
-    core/error.cc core/failures.cc core/link.cc core/link_reports.cc core/names.cc core/paths.cc
+    core/error.cc core/failures.cc core/lease_keeper.cc core/link.cc core/link_reports.cc core/locks.cc core/names.cc core/paths.cc
     core/record.cc core/recovery.cc core/resource.cc core/rows.cc core/saga_run.cc core/saga_steps.cc core/served_calls.cc core/service.cc core/shared_branches.cc
     core/shared_work.cc core/side_by_side.cc core/tasks.cc core/transaction.cc core/transaction_end.cc
     core/waiting.cc sql/records.cc sql/rows.cc postgres/begin.cc postgres/check.cc postgres/failures.cc

@@ -445,6 +445,32 @@ const Explanation entries[] = {
      "The id is wrong or the saga ended long ago; or the step's name or call is not valid, or the saga is "
      "too large.",
      "Correct the program; the message says what was wrong."},
+    {participants, "VOW-5040", "lock unavailable", "No coordinator has taken the request for a named lock.",
+     "None that leads answered in time, a limit is reached, or not all members run a version with locks.",
+     "The message says which. The request is withdrawn, and can be made again."},
+    {participants, "VOW-5041", "lock timeout", "A named lock was not granted within the time to wait.",
+     "Others hold it or asked for it earlier. The locks of a process that has died are free when its lease "
+     "ends.",
+     "`vow lock list` shows who holds it and who waits. Wait longer, or take it away with `vow lock "
+     "release`."},
+    {participants, "VOW-5042", "lock deadlock",
+     "Waiting for a named lock would never end, so it was refused.",
+     "Its holder is the caller itself, or waits for a lock that the caller holds.",
+     "Release the other locks and begin again; run() does so for those of a transaction. Take locks in the "
+     "same order everywhere."},
+    {participants, "VOW-5043", "lock lost",
+     "Work went on under a named lock that may be somebody else's by now.",
+     "The process stood still or was cut off for longer than its lease, or an operator has released the "
+     "lock.",
+     "Take the lock anew, and read again what was read under the old one. If it happens often, choose a "
+     "longer lease."},
+    {participants, "VOW-5044", "lock without transaction",
+     "A transaction ended while it asked for a named lock.",
+     "The leader changed, its deadline passed, or somebody rolled it back.",
+     "Run it again; run() does so by itself."},
+    {participants, "VOW-5045", "fence table missing", "A SQLite file has no table vow_fence yet.",
+     "The first fence() came after the transaction had begun its work there, when the schema cannot change.",
+     "Run the transaction again, which makes the table; run() does so by itself."},
 };
 
 }  // namespace

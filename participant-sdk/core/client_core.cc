@@ -38,6 +38,9 @@ client_options checked(client_options options) {
   }
   if (options.workers == 0 || options.workers > 1'000)
     throw bad_options(fmt::format("{} workers cannot be", options.workers), "choose 1 to 1000; 4 is usual");
+  if (options.lease < std::chrono::milliseconds(100) || options.lease > std::chrono::minutes(10))
+    throw bad_options(fmt::format("a lease of {} ms is not allowed", options.lease.count()),
+                      "choose 100 ms to 10 minutes; 10 s is usual");
   if (options.process.empty()) {
     char host[256] = {};
     ::gethostname(host, sizeof(host) - 1);
@@ -83,6 +86,7 @@ client_core::client_core(client_options options)
 client_core::~client_core() {
   tasks_.finish();
   deadlocks_.stop();
+  leases_.finish();
   if (probe_) probe_->end();
   {
     const std::lock_guard lock(mutex_);
@@ -140,6 +144,7 @@ void client_core::time_jumped() {
   { const std::lock_guard lock(mutex_); }  // nobody is between looking at the clock and waiting
   changed_.notify_all();
   link_.time_jumped();
+  leases_.time_jumped();
 }
 
 std::vector<std::string> client_core::held() const {

@@ -17,6 +17,7 @@
 #include "participant-sdk/core/afterwards.h"
 #include "participant-sdk/core/deadlock_watch.h"
 #include "participant-sdk/core/ended_branches.h"
+#include "participant-sdk/core/lease_keeper.h"
 #include "participant-sdk/core/link.h"
 #include "participant-sdk/core/served_calls.h"
 #include "participant-sdk/core/shared_branches.h"
@@ -49,6 +50,7 @@ class client_core final : private Probed {
 
   [[nodiscard]] const client_options& options() const { return options_; }
   [[nodiscard]] Link& link() { return link_; }
+  [[nodiscard]] LeaseKeeper& leases() { return leases_; }
   [[nodiscard]] const Clock& clock() const { return clock_; }
   void log(log_level level, const std::string& message) const;
   [[nodiscard]] bool is_of_this_process() const;
@@ -230,6 +232,7 @@ class client_core final : private Probed {
 
   std::mutex announcing_;  // so that the last announcement is the newest
   Link link_;
+  LeaseKeeper leases_{link_, clock_, options_};
   DeadlockWatch deadlocks_{link_,
                            [this](const std::string& resource, const std::function<void(database&)>& use) {
                              const Use served(*this, resource);

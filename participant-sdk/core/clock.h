@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <ctime>
 #include <mutex>
 #include <stop_token>
 
@@ -17,6 +18,12 @@ class Clock {
   explicit Clock(const Probe* probe) : probe_(probe) {}
 
   [[nodiscard]] Instant now() const { return std::chrono::steady_clock::now() + ahead(); }
+  // Unlike now(), this goes on while the machine is suspended.
+  [[nodiscard]] std::chrono::nanoseconds since_boot() const {
+    timespec now{};
+    ::clock_gettime(CLOCK_BOOTTIME, &now);
+    return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec) + ahead();
+  }
   // When that moment comes by the machine's clock, as far as is known now.
   [[nodiscard]] Instant on_machine(Instant moment) const { return moment - ahead(); }
   [[nodiscard]] std::chrono::milliseconds aged(std::chrono::milliseconds age) const {

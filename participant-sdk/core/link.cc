@@ -7,7 +7,6 @@
 #include <pthread.h>
 
 #include "coordinator/base/endpoint.h"
-#include "participant-sdk/core/awaited.h"
 
 namespace vow::sdk {
 namespace {
@@ -163,6 +162,21 @@ std::optional<wire::Answer> Link::ask_unless_stopped(const Call& call, Instant u
   }
 }
 
+bool Link::wait_to_ask_again(const std::shared_ptr<Connection>& connection, const rpc::CallError& after,
+                             Instant until, const std::stop_token& stop) {
+  if (const wire::Problem* const why = after.problem(); why == nullptr) {
+    if (after.failure()->kind == rpc::CallFailure::Kind::refused) return false;
+    doubt(connection);
+  } else if (why->code == wire::ProblemCode::ask_leader) {
+    doubt(connection, why->leader);
+  } else if (why->code != wire::ProblemCode::not_ready && why->code != wire::ProblemCode::unknown) {
+    return false;
+  }
+  std::unique_lock lock(mutex_);
+  clock_.wait(changed_, lock, stop, std::min(until, clock_.now() + ask_again), [&] { return stopping_; });
+  return !stop.stop_requested() && clock_.now() < until;
+}
+
 // --- the thread
 
 void Link::run() {
@@ -198,7 +212,9 @@ std::shared_ptr<Connection> Link::find_leader() {
       reopen_ = false;
       if (!hint_.empty()) candidates.push_back(std::exchange(hint_, {}));
     }
-    candidates.insert(candidates.end(), options_.coordinators.begin(), options_.coordinators.end());
+    // A member that hangs costs a timeout each time it is asked.
+    for (const std::string& each : options_.coordinators)
+      if (candidates.empty() || each != candidates.front()) candidates.push_back(each);
     // If a member names another one as the leader, that one is asked next, but only once.
     for (std::size_t i = 0; i < candidates.size() && i < options_.coordinators.size() * 2 + 2; ++i) {
       std::string leads;

@@ -27,6 +27,7 @@
 #include "coordinator/base/random.h"
 #include "coordinator/rpc/channel.h"
 #include "coordinator/rpc/client.h"
+#include "participant-sdk/core/awaited.h"
 #include "participant-sdk/core/clock.h"
 #include "participant-sdk/core/minter.h"
 
@@ -114,6 +115,22 @@ class Link {
   [[nodiscard]] std::optional<wire::Answer> ask_unless_stopped(const Call& call, Instant until,
                                                                const std::stop_token& stop);
 
+  // For calls that may be repeated, and whose refusals are problems. Runs `call(client, done)`, on one connection after
+  // another, until a leader has answered or refused. At `until` or `stop`, it returns what went wrong last.
+  template <class Answer>
+  [[nodiscard]] rpc::CallResult<Answer> ask_leader(const auto& call, Instant until,
+                                                   const std::stop_token& stop) {
+    while (const auto connection = this->connection(until, stop)) {
+      Awaited<Answer> awaited;
+      call(connection->client(), awaited.done());
+      auto* const result = awaited.wait(stop);
+      if (result == nullptr) break;
+      if (result->ok() || !wait_to_ask_again(connection, result->error(), until, stop))
+        return std::move(*result);
+    }
+    return Failure{rpc::CallError{rpc::CallFailure{rpc::CallFailure::Kind::unanswered, problem()}}};
+  }
+
   // Reports what was done with a command. It is sent soon, together with others. If it is lost, the command
   // comes again.
   void report(wire::Report report);
@@ -124,6 +141,10 @@ class Link {
   // than its content.
   static constexpr std::chrono::milliseconds gathering{3};
 
+  // False: the refusal is final, or there is no time left.
+  [[nodiscard]] bool wait_to_ask_again(const std::shared_ptr<Connection>& connection,
+                                       const rpc::CallError& after, Instant until,
+                                       const std::stop_token& stop);
   void run();
   [[nodiscard]] std::shared_ptr<Connection> find_leader();
   [[nodiscard]] std::shared_ptr<Connection> open_at(const std::string& address, std::string& leads);

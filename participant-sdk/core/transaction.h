@@ -19,6 +19,7 @@
 #include <cstdint>
 #include <exception>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -123,6 +124,8 @@ class transaction {
   // It is the next of these attempts, and notes there what concerns the one after it.
   void continues(std::shared_ptr<EarlierAttempts> earlier);
 
+  // tx::lock().
+  std::uint64_t take_lock(std::string_view name, lock_options options);
   // `owner`: see wire::NewSaga; 0: there is none. Returns the saga's id.
   std::string then(std::string saga, std::string input, std::int64_t owner = 0);
   // It does this step, or undoes it, and is committed only if the saga still wants that.
@@ -154,6 +157,11 @@ class transaction {
     std::shared_ptr<HeldBranch> held{};      // once it is prepared
     std::unique_ptr<SharedBranch> shared{};  // in the place of `work`
     [[nodiscard]] vow::branch* at_work() const { return shared ? shared->work.get() : work.get(); }
+  };
+
+  struct OwnLock {
+    std::uint64_t token = 0;
+    bool is_shared = false;
   };
 
   // A request to another service.
@@ -222,6 +230,9 @@ class transaction {
   std::vector<std::function<void()>> before_prepare_;
   std::vector<wire::NewSaga> sagas_;  // that begin with the commit
   std::optional<wire::StepOfSaga> step_;
+  std::map<std::string, OwnLock, std::less<>> locks_;
+  // Then the coordinator must hear of its end, and only the coordinator knows whether it still has its locks.
+  bool has_asked_for_lock_ = false;
   std::shared_ptr<EarlierAttempts> attempts_;  // null: nobody will try again
   std::uint64_t begun_ms_ = 0;                 // by the coordinator's clock, when the first attempt was begun
   std::vector<std::string> elsewhere_;         // for a part: resources where the transaction had work before

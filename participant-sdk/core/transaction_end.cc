@@ -122,7 +122,7 @@ void transaction::commit_here() {
   if (!branches_.empty() || is_of_saga()) need_coordinator();
   const std::vector<Enlisted*> prepared = prepare();
   const std::vector<preparation> elsewhere = called();
-  if (prepared.empty() && elsewhere.empty() && !is_of_saga()) {
+  if (prepared.empty() && elsewhere.empty() && !is_of_saga() && !has_asked_for_lock_) {
     state_ = State::ended;
     return;
   }
@@ -300,9 +300,10 @@ void transaction::rollback() {
   // As a process that is killed loses them. The child of a fork() may not touch its parent's connections.
   if (core_.is_dead() || !core_.is_of_this_process()) return branches_.clear();
   if (work_) (void)work_->ends();
-  // Other services may hold branches of it. They are told before anybody waits for a database here.
-  const bool others_hold_it = !was_over && path_ == root_path && !calls_.empty();
-  if (others_hold_it) {
+  // Other services may hold branches of it. They are told before anybody waits for a database here, unless that would
+  // release named locks under which work is still to be undone.
+  const bool others_hold_it = !was_over && path_ == root_path && (!calls_.empty() || has_asked_for_lock_);
+  if (others_hold_it && !has_asked_for_lock_) {
     if (const auto connection = core_.link().connection(core_.clock().now(), {})) {
       connection->client().rollback(rollback_of_all(), core_.options().call_timeout,
                                     [](const rpc::CallResult<wire::Answer>&) {});

@@ -48,10 +48,11 @@ sql::run_function runs_for(const preparation& as, session& on) {
 }
 
 // The table's engine; empty if there is no such table, or this user may not see it.
-std::string engine(session& on) {
+std::string engine(session& on, const std::string& table) {
   const auto found = on.run(
       "SELECT engine FROM information_schema.tables WHERE table_schema=DATABASE() AND "
-      "table_name='vow_branch'");
+      "table_name='" +
+      table + "'");
   return found.rows.empty() ? std::string() : sql::text(found.rows[0].at(0));
 }
 
@@ -86,25 +87,40 @@ void commit(session& on, const preparation& as) {
   if (const auto doubt = on.try_run("COMMIT")) throw local_commit_in_doubt(*doubt, as);
 }
 
+// It looks first, since a user that may use the table is not always allowed to create it.
+void make_table(session& on, const std::string& name, std::string_view statement) {
+  if (engine(on, name).empty()) on.run(std::string(statement));
+  if (const std::string is = engine(on, name); is != "InnoDB") {
+    throw misuse({.code = "VOW-5144",
+                  .what = "the table " + name + " is kept by the engine " + is + ", which rolls nothing back",
+                  .hint = "ALTER TABLE " + name + " ENGINE = InnoDB",
+                  .xid = {}});
+  }
+}
+
 }  // namespace
+
+// The caller's own branch may have the pool's last connection. Names are bytes: no collation may take two for the same.
+std::string server::make_fence_table() {
+  session on = fresh();
+  make_table(on, "vow_fence",
+             "CREATE TABLE IF NOT EXISTS vow_fence (name VARBINARY(200) PRIMARY KEY, token BIGINT NOT NULL, "
+             "uses BIGINT NOT NULL DEFAULT 0) ENGINE=InnoDB");
+  std::string name = on.home() + ".vow_fence";
+  done_with(std::move(on));
+  return name;
+}
 
 void record_book::make() {
   server::lease on = in_.take();
-  // Checked first, since a user that may use the table is not always allowed to create it.
-  if (engine(*on).empty()) on->run(std::string(table_sql));
-  if (const std::string is = engine(*on); is != "InnoDB") {
-    throw misuse({.code = "VOW-5144",
-                  .what = "the table vow_branch is kept by the engine " + is + ", which rolls nothing back",
-                  .hint = "ALTER TABLE vow_branch ENGINE = InnoDB",
-                  .xid = {}});
-  }
+  make_table(*on, "vow_branch", table_sql);
   give_back(std::move(on));
   is_there_ = true;
 }
 
 void record_book::look_for_table() {
   server::lease on = in_.take();
-  is_there_ = engine(*on) == "InnoDB";
+  is_there_ = engine(*on, "vow_branch") == "InnoDB";
   give_back(std::move(on));
 }
 

@@ -42,6 +42,7 @@ class server final : public database {
   // The lock is on a separate connection, so that it ends with the process.
   bool alone(const std::function<void()>& task) override;
   [[nodiscard]] record::book* records() override { return &records_; }
+  [[nodiscard]] std::string make_fence_table() override;
   [[nodiscard]] std::vector<std::int64_t> waiting(const std::vector<std::int64_t>& sessions,
                                                   std::chrono::milliseconds at_least) override;
   void interrupt(std::int64_t session) override;

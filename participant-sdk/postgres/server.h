@@ -46,6 +46,7 @@ class server final : public database {
   // The lock is on a separate connection, and ends with it.
   bool alone(const std::function<void()>& task) override;
   [[nodiscard]] record_book* records() override { return &records_; }
+  [[nodiscard]] std::string make_fence_table() override;
   [[nodiscard]] std::vector<std::int64_t> waiting(const std::vector<std::int64_t>& sessions,
                                                   std::chrono::milliseconds at_least) override;
   void interrupt(std::int64_t session) override;

@@ -29,6 +29,9 @@ std::string place_of(const row_request& about, const row_words& in) {
 }
 
 std::string statement_for(const row_request& about, const row_words& in, const std::string& version_column) {
+  if (about.is == row_request::kind::fence)
+    return fmt::format("insert into {} (name, token) values ({}, {}) {}", table_of(about.table, in.quote),
+                       in.literal(about.key.at("name")), about.version.text(), in.raising);
   if (!about.has_version())
     return fmt::format("select 1 from {}{}", place_of(about, in),
                        about.is == row_request::kind::lock ? in.locking : in.keeping);

@@ -15,6 +15,9 @@ struct row_words {
   std::string (*literal)(const column_value& of);
   std::string_view locking;  // ends a SELECT that locks its rows for writing
   std::string_view keeping;  // ends one that lets nobody change them
+  // Ends an INSERT into vow_fence: a row that is there is locked, and keeps its token if that is higher.
+  std::string_view raising =
+      "on conflict (name) do update set token = excluded.token where vow_fence.token <= excluded.token";
 };
 
 // Names are quoted, and values are literals whatever they contain: nothing in a request becomes SQL. The statement

@@ -108,6 +108,8 @@ class database {
   }
   // The line of those who want to begin work.
   [[nodiscard]] line& waiting() { return waiting_; }
+  // The next one who begins work makes the table vow_fence first. There is one connection, and no branch may change the schema.
+  std::atomic<bool> wants_fence_table{false};
 
  private:
   void open();

@@ -30,6 +30,10 @@ class participant final : public vow::database {
   }
   bool alone(const std::function<void()>& task) override { return sqlite::alone(database_, task); }
   record::book* records() override { return &records_; }
+  std::string make_fence_table() override {
+    database_.wants_fence_table = true;
+    return "vow_fence";
+  }
   std::vector<finding> examine() override { return check(database_); }
 
  private:

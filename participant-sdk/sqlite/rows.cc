@@ -20,7 +20,8 @@ bool answer_row(const database& in, sqlite3* on, const row_request& about) {
   try {
     statement asked(on, sql::statement_for(about, row_words, in.how().version_column));
     const bool is_there = asked.step();
-    return about.is == row_request::kind::advance ? api->changes(on) > 0 : is_there;
+    const bool changes = about.is == row_request::kind::advance || about.is == row_request::kind::fence;
+    return changes ? api->changes(on) > 0 : is_there;
   } catch (const engine_error& why) {
     const int kind = why.code & 0xff;
     if (kind != SQLITE_ERROR && kind != SQLITE_AUTH) throw;  // the request is right; the file is not

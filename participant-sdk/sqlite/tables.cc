@@ -5,7 +5,10 @@
 
 namespace vow::sqlite {
 
-bool is_ours(std::string_view name) { return name.size() >= 4 && api->strnicmp(name.data(), "vow_", 4) == 0; }
+// A branch changes vow_fence together with its work, so that table is treated as those of the program.
+bool is_ours(std::string_view name) {
+  return name.size() >= 4 && api->strnicmp(name.data(), "vow_", 4) == 0 && name != "vow_fence";
+}
 bool is_of_sqlite(std::string_view name) {
   return name.size() >= 7 && api->strnicmp(name.data(), "sqlite_", 7) == 0;
 }

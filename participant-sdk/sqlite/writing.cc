@@ -52,6 +52,13 @@ std::string writing::try_to_begin(clock::time_point until, const look& first) {
   const int result = begin.try_run();
   api->busy_timeout(connection(), static_cast<int>(in_.how().wait_max.count()));
   if (result != SQLITE_DONE) throw engine_error(connection(), result);
+  if (in_.wants_fence_table) {
+    execute(connection(),
+            "CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT "
+            "NULL); COMMIT");
+    in_.wants_fence_table = false;
+    return try_to_begin(until, first);
+  }
   in_.known().refresh(on());  // before `first` may make the table vow_branch
   return first(on());
 }

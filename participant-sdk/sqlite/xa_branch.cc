@@ -19,6 +19,15 @@ xa_branch::xa_branch(database& in, preparation as, database::clock::time_point u
 }
 
 bool xa_branch::ask(const row_request& about) {
+  if (about.is == row_request::kind::fence && in_.known().find(about.table) == nullptr) {
+    in_.wants_fence_table = true;
+    throw rolled_back({.code = "VOW-5045",
+                       .what = "the table vow_fence is missing in " + in_.path() +
+                               ", and cannot be made while a branch is at work",
+                       .hint = "run the transaction again, which makes the table",
+                       .xid = as_.xid,
+                       .retryable = true});
+  }
   is_relied_on_ = is_relied_on_ || about.is != row_request::kind::advance;
   return answer_row(in_, connection(), about);
 }

@@ -58,6 +58,10 @@ std::string_view name(request of) {
       return "poll";
     case request::report:
       return "report";
+    case request::acquire_lock:
+      return "acquire_lock";
+    case request::release_lock:
+      return "release_lock";
   }
   return "?";
 }

@@ -15,6 +15,8 @@ std::optional<request> request_of(std::string_view method) {
   if (method == "outcome" || method == "outcomes") return request::outcome;
   if (method == "poll") return request::poll;
   if (method == "report") return request::report;
+  if (method == "acquire_lock") return request::acquire_lock;
+  if (method == "release_lock") return request::release_lock;
   return std::nullopt;
 }
 
@@ -48,7 +50,8 @@ void Wire::call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout, const 
 // The callbacks refer to the process, not to this object, since answers may come after it has ended.
 void Wire::pass(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallDone done, const Send& send) {
   const auto what = request_of(frame.method());
-  const bool is_awaited = what != request::poll;  // a poll waits for as long as nothing is to be done
+  // A poll waits for as long as nothing is to be done, and a request for a lock for as long as others hold it.
+  const bool is_awaited = what != request::poll && what != request::acquire_lock;
   const bool leaves = is_awaited ? process_->sends() : !process_->is_dead();
   if (!leaves) return fail(done, rpc::CallFailure::Kind::unsent, "the process was ended by a test");
   if (is_awaited) {

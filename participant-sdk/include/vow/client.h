@@ -27,6 +27,7 @@
 #include "vow/call.h"
 #include "vow/error.h"
 #include "vow/export.h"
+#include "vow/lock.h"
 #include "vow/log.h"
 #include "vow/retry.h"
 #include "vow/saga.h"
@@ -53,6 +54,9 @@ struct VOW_EXPORT client_options {
   std::chrono::milliseconds recovery_interval{5'000};
   // Prepared branches younger than this are left to the process that prepared them.
   std::chrono::milliseconds recovery_age{3'000};
+  // The process loses its named locks if it has not reached the cluster for so long: 100 ms to 10 minutes. If it dies,
+  // others wait for them a tenth longer than this.
+  std::chrono::milliseconds lease{10'000};
   log_handler log;
   // Only vow::testing sets this. Given `process`, it makes the probe by which a test controls the client.
   std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe;
@@ -170,6 +174,13 @@ class VOW_EXPORT client {
   // Waits until a saga of either kind has ended, and says what became of it. After `timeout`: how far it is.
   [[nodiscard]] saga_end wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
                                        std::stop_token stop = {});
+
+  // Waits for a named lock (lock.h), first come, first served. The name has 1 to 200 bytes, and no control characters. Throws
+  // lock_timeout, deadlock or unavailable. It is not re-entrant: a second request waits for the first, also in one process.
+  [[nodiscard]] vow::lock lock(std::string_view name, const lock_options& options = lock_options{});
+  // Likewise, but returns none if others are in the way. It only waits for a coordinator to answer.
+  [[nodiscard]] std::optional<vow::lock> try_lock(std::string_view name,
+                                                  const lock_options& options = lock_options{});
 
   // For a service that was called within a transaction. Runs `body` as part of that transaction, prepares its
   // work and votes for it. The response to the caller must contain the reply's headers, and the string that

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <stop_token>
+#include <string>
 #include <vector>
 
 #include "vow/branch.h"
@@ -55,6 +56,9 @@ class VOW_EXPORT database {
   virtual bool alone(const std::function<void()>& task) = 0;
   // The table where its actions are recorded. Null: there is none, so there are no actions.
   [[nodiscard]] virtual record::book* records() { return nullptr; }
+  // Makes the table vow_fence (resource::fence()) unless it is there, and returns its name for a row_request.
+  [[nodiscard]] virtual std::string make_fence_table();
+
   // --- for transactions in several databases, which may wait for each other: no database sees that
 
   // Which of these sessions (branch::session_number()) have waited for another transaction's lock for `at_least` so long.

@@ -21,6 +21,7 @@
 namespace vow {
 
 class client;
+class lock;
 class tx;
 namespace sdk {
 class Actions;
@@ -77,6 +78,13 @@ class VOW_EXPORT resource {
   // it.
   void advance(row_scope in, const std::string& table, const row_key& key, const column_value& version);
 
+  // Has the database check a named lock: throws lock_lost if a later holder has fenced here, and keeps later holders waiting
+  // in their own fence() until this transaction has ended. Call it before the first read, in each database that the lock
+  // protects. The first call makes the table vow_fence, if it is not there.
+  void fence(tx& in, const vow::lock& held);
+  // Likewise, for a service that was sent the name and the token by the holder.
+  void fence(tx& in, const std::string& lock_name, std::uint64_t token);
+
   // Adds an action with effects outside of the database, which only keeps the action's record. Add it before
   // the work begins. Throws misuse if the database keeps no records.
   [[nodiscard]] action hooks(std::string name, hook prepare, hook commit, hook rollback);
@@ -116,6 +124,8 @@ class VOW_EXPORT resource {
   std::shared_ptr<sdk::client_core> core_;
   const std::string name_;
   std::shared_ptr<database> database_;
+  std::mutex fence_mutex_;
+  std::string fence_table_;  // guarded by it; empty before the first fence
   std::once_flag first_action_;
   std::shared_ptr<sdk::Actions> actions_;
   std::atomic<bool> has_actions_{false};

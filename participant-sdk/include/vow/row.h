@@ -39,11 +39,12 @@ struct row_request {
     keep,     // as it is, until then; others may do so too
     expect,   // as keep, if it has this version
     advance,  // from this version to the next one
+    fence,  // as lock, if its token is no higher than this version, which becomes its token. A missing row is added
   };
   kind is = kind::lock;
   std::string table;  // a schema may stand before it: "shop.account"
   row_key key;
-  column_value version = 0;  // for the last two kinds
+  column_value version = 0;  // for the last three kinds
   [[nodiscard]] bool has_version() const { return is == kind::expect || is == kind::advance; }
 };
 

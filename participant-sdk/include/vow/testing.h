@@ -35,7 +35,16 @@ struct crashed {
 };
 
 // What clients ask of the coordinator.
-enum class request : std::uint8_t { vote, commit, rollback, outcome, poll, report };
+enum class request : std::uint8_t {
+  vote,
+  commit,
+  rollback,
+  outcome,
+  poll,
+  report,
+  acquire_lock,
+  release_lock
+};
 [[nodiscard]] std::string_view name(request of);
 
 // Which client and which of its steps or requests a fault hits. An empty field fits all.

@@ -5,9 +5,11 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "vow/call.h"
 #include "vow/export.h"
+#include "vow/lock.h"
 
 namespace vow {
 
@@ -41,6 +43,11 @@ class VOW_EXPORT tx {
   // `input`, also JSON, is what its steps may refer to; empty: what the list has. Only where the transaction was begun. Returns the
   // saga's id, for client::wait_for_saga().
   std::string then(std::string saga, std::string input = {});
+
+  // Waits for a named lock, as client::lock(), and returns its token. The lock belongs to the transaction, which commits only
+  // if it has held it all the time; it is released when all branches have ended. Asking again for one that the transaction
+  // holds returns at once. Only where the transaction was begun.
+  std::uint64_t lock(std::string_view name, const lock_options& options = lock_options{});
 
   // Makes the call for a request to another service. The call has its own place in the transaction, which a
   // repetition of the request shares.

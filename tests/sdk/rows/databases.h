@@ -45,8 +45,10 @@ struct InPostgres {
     work.exec("set lock_timeout = 1");
     return ask(work, sql);
   }
-  [[nodiscard]] std::unique_ptr<resource> serve(client& of, const std::string& as = "prices") const {
-    return std::make_unique<resource>(of, as, connect(), forgetful);
+  // `setup` runs in each new connection.
+  [[nodiscard]] std::unique_ptr<resource> serve(client& of, const std::string& as = "prices",
+                                                const std::string& setup = {}) const {
+    return std::make_unique<resource>(of, as, connect(setup), forgetful);
   }
   [[nodiscard]] std::unique_ptr<database> open() const {
     return postgres::open(postgres::connections(connect()), forgetful);
@@ -58,8 +60,12 @@ struct InPostgres {
     if (!one.is_running()) one.start();
     return one;
   }
-  [[nodiscard]] postgres::connect_function connect() const {
-    return [dsn = dsn] { return std::make_unique<pqxx::connection>(dsn); };
+  [[nodiscard]] postgres::connect_function connect(const std::string& setup = {}) const {
+    return [dsn = dsn, setup] {
+      auto made = std::make_unique<pqxx::connection>(dsn);
+      if (!setup.empty()) pqxx::nontransaction(*made).exec(setup);
+      return made;
+    };
   }
   static inline const postgres::options forgetful{.lock_timeout = patience, .allow_forgetful_server = true};
   const std::string dsn = server().dsn(server().new_database());
@@ -89,6 +95,7 @@ struct InMariadb {
   [[nodiscard]] std::unique_ptr<database> open() const {
     return mysql::open(mysql::connections(connect()), {});
   }
+  static void crash() { server().restart(); }
 
  private:
   static testing::MysqlServer& server() {
