@@ -83,6 +83,7 @@ Exit run(std::vector<std::string> arguments, Context& context, const ServeFuncti
   add_serve(app, context, serve);
   add_transactions(app, context);
   add_sagas(app, context);
+  add_locks(app, context);
   add_history(app, context);
   add_cluster(app, context);
   add_participants(app, context);
@@ -94,6 +95,12 @@ Exit run(std::vector<std::string> arguments, Context& context, const ServeFuncti
   add_version(app, context);
   add_completion(app, context);
 
+  // CLI11 must not see another program's arguments: it would take `[ -f x ]` for a list.
+  const auto dashes = std::find(arguments.begin(), arguments.end(), "--");
+  if (dashes != arguments.end() && arguments[0] == "lock" && arguments[1] == "run") {
+    context.command.assign(dashes + 1, arguments.end());
+    arguments.erase(dashes, arguments.end());
+  }
   std::reverse(arguments.begin(), arguments.end());
   try {
     app.parse(std::move(arguments));

@@ -5,6 +5,7 @@
 #include <functional>
 #include <ostream>
 #include <string>
+#include <vector>
 
 #include "coordinator/cli/client.h"
 #include "coordinator/cli/complaint.h"
@@ -24,6 +25,7 @@ struct Context {
   Format format = Format::table;
   std::string at{};
   std::string reason{};
+  std::vector<std::string> command{};  // of `vow lock run`: what follows `--`
 
   // The verb that was chosen: run once the whole line is understood.
   std::function<Exit()> chosen{};

@@ -19,6 +19,7 @@ using ServeFunction = std::function<int(const server::ServeConfig&)>;
 void add_serve(CLI::App& app, Context& context, ServeFunction serve);
 void add_transactions(CLI::App& app, Context& context);
 void add_sagas(CLI::App& app, Context& context);
+void add_locks(CLI::App& app, Context& context);
 void add_history(CLI::App& app, Context& context);
 void add_cluster(CLI::App& app, Context& context);
 void add_participants(CLI::App& app, Context& context);

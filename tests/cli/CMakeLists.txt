@@ -34,6 +34,7 @@ target_compile_definitions(cli_servers_test PRIVATE VOW_BUYER="$<TARGET_FILE:buy
 add_dependencies(cli_servers_test buyer)
 
 if(NOT VOW_SANITIZED)
+  add_test(NAME cli_lock COMMAND tests/cli/lock_test $<TARGET_FILE:vow> WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   add_test(NAME dev_cluster COMMAND tests/cli/dev_cluster_test $<TARGET_FILE:vow>
            WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   add_test(NAME copied_disk COMMAND tests/cli/copied_disk_test $<TARGET_FILE:vow>
