@@ -17,10 +17,11 @@ target_link_libraries(shop PUBLIC Vow::poco PRIVATE Vow::postgres Vow::mysql Vow
 add_executable(shop-inventory inventory/main.cc)
 add_executable(shop-payments payments/main.cc payments/charging.cc)
 add_executable(shop-orders orders/main.cc)
+add_executable(shop-settlement settlement/main.cc)
 # The same without Vow, for comparison.
 add_executable(shop-without-vow without-vow/main.cc)
 find_package(SQLite3 REQUIRED)
 target_link_libraries(shop-without-vow PRIVATE SQLite::SQLite3)
-foreach(service shop-inventory shop-payments shop-orders shop-without-vow)
+foreach(service shop-inventory shop-payments shop-orders shop-settlement shop-without-vow)
   target_link_libraries(${service} PRIVATE shop)
 endforeach()

@@ -12,4 +12,4 @@ vow_test_program(demo
   LINKS Poco::Net Poco::JSON fmt::fmt SQLite::SQLite3 PkgConfig::libmariadb)
 target_compile_definitions(demo PRIVATE VOW_BINARY="$<TARGET_FILE:vow>" SHOP_FOLDER="$<TARGET_FILE_DIR:shop-orders>"
   SHOP_SOURCE="${PROJECT_SOURCE_DIR}/examples/order-payment")
-add_dependencies(demo vow shop-orders shop-payments shop-inventory shop-without-vow)
+add_dependencies(demo vow shop-orders shop-payments shop-inventory shop-settlement shop-without-vow)

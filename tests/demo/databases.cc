@@ -123,6 +123,10 @@ Totals Databases::totals() const {
   return all;
 }
 
+std::int64_t Databases::coins_settled() const {
+  return number_of(orders(), "SELECT COALESCE(SUM(coins), 0) FROM settlement");
+}
+
 std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& folder) {
   return std::make_unique<Made>(kind, folder);
 }

@@ -29,6 +29,7 @@ class Databases {
   [[nodiscard]] const std::vector<std::string>& urls() const { return urls_; }
 
   [[nodiscard]] Totals totals() const;
+  [[nodiscard]] std::int64_t coins_settled() const;
 
  protected:
   std::vector<std::string> urls_;

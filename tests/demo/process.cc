@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <fstream>
 #include <stdexcept>
 
 #include <fcntl.h>
@@ -59,6 +60,17 @@ void Process::stop() {
   if (is_ == 0) return;
   ::kill(is_, SIGTERM);
   wait_for_end();
+}
+
+void Process::signal(int number) const {
+  if (is_ != 0) ::kill(is_, number);
+}
+
+bool Process::has_logged(const std::string& text) const {
+  std::ifstream lines(command_.log);
+  for (std::string line; std::getline(lines, line);)
+    if (line.find(text) != std::string::npos) return true;
+  return false;
 }
 
 void Process::wait_for_end() {

@@ -27,6 +27,8 @@ class Process {
   void kill();
   // As an operator would; returns once it has ended.
   void stop();
+  void signal(int number) const;
+  [[nodiscard]] bool has_logged(const std::string& text) const;
   [[nodiscard]] bool is_running();
   [[nodiscard]] const std::string& log() const { return command_.log; }
 

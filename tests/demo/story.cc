@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <csignal>
 
 #include <fmt/format.h>
 
@@ -55,6 +56,7 @@ Outcome Story::tell() {
   an_answer_comes_too_late();
   the_orders_die_in_the_middle();
   if (cluster_) orders_are_delivered();
+  if (cluster_) the_settlement_stands_still();
   everything_dies();
   the_books_are_read();
   return outcome_;
@@ -195,6 +197,39 @@ void Story::orders_are_delivered() {
                  "the courier is free again, and the order is there to be fetched",
                  fmt::format("the courier is '{}'", shop_->reserved_for("dora-2")));
   teller_.more(vow_with("saga list"));
+}
+
+void Story::the_settlement_stands_still() {
+  teller_.chapter("The nightly settlement runs in two processes, and the one with the lock stands still");
+  const auto settlement = [&](const std::string& name) {
+    return Process({.words = {SHOP_FOLDER "/shop-settlement"},
+                    .environment = {{"DATABASE", databases_->orders()},
+                                    {"LEASE_MS", "2000"},
+                                    {"VOW_COORDINATORS", cluster_->addresses()},
+                                    {"VOW_PROCESS", name}},
+                    .log = fmt::format("{}/{}.log", plan_.folder, name)});
+  };
+  Process first = settlement("settlement-1");
+  Process second = settlement("settlement-2");
+  first.start();
+  teller_.expect(comes_true([&] { return first.has_logged("settled "); }),
+                 "the first takes the lock and settles the orders so far");
+  open_account("emil", 10);
+  (void)order_until_known("emil-1", "emil", 1);
+  wait_until_finished();
+  second.start();
+  (void)comes_true([&] { return second.has_logged("waiting"); });
+  first.signal(SIGSTOP);
+  teller_.say("emil orders; the second process waits for the lock; the first is stopped (SIGSTOP)");
+  teller_.expect(comes_true([&] { return second.has_logged("settled "); }),
+                 "its lease ends, and the second settles emil's order");
+  first.signal(SIGCONT);
+  teller_.expect(comes_true([&] { return first.has_logged("VOW-5043"); }),
+                 "the first goes on (SIGCONT), wants to settle that order too, and is refused");
+  const std::int64_t too_many = databases_->coins_settled() - databases_->totals().coins_spent;
+  teller_.expect(too_many == 0, "every coin is settled once",
+                 fmt::format("{} more than were spent", too_many));
+  teller_.more(shell_command(databases_->orders(), "SELECT * FROM settlement"));
 }
 
 void Story::everything_dies() {

@@ -63,6 +63,7 @@ class Story {
   void the_leader_dies();
   void an_answer_comes_too_late();
   void orders_are_delivered();
+  void the_settlement_stands_still();
   void the_orders_die_in_the_middle();
   void everything_dies();
   void the_books_are_read();

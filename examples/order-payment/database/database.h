@@ -38,6 +38,8 @@ class Database {
 
   // The work of `tx` here, which commits and rolls back with it.
   [[nodiscard]] virtual std::unique_ptr<Statements> in(vow::tx& tx) = 0;
+  // Throws vow::lock_lost if the lock is not the caller's any more. To be called before the work.
+  virtual void fence(vow::tx& tx, const vow::lock& held) = 0;
 
   // Work in two steps, for when others must not wait until a transaction ends: `attempt` is committed at
   // once, and `confirm` or `cancel` follows. What `attempt` leaves in `bytes`, they are given.

@@ -53,6 +53,7 @@ class MysqlDatabase final : public Database {
   std::unique_ptr<Statements> in(vow::tx& tx) override {
     return std::make_unique<MysqlStatements>(resource_.enlist(tx));
   }
+  void fence(vow::tx& tx, const vow::lock& held) override { resource_.fence(tx, held); }
   vow::action tcc(const std::string& name, Step attempt, Step confirm, Step cancel) override {
     return resource_.tcc(name, on_mysql(std::move(attempt)), on_mysql(std::move(confirm)),
                          on_mysql(std::move(cancel)));

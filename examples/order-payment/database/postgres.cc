@@ -49,6 +49,7 @@ class PostgresDatabase final : public Database {
   std::unique_ptr<Statements> in(vow::tx& tx) override {
     return std::make_unique<PostgresStatements>(resource_.enlist(tx));
   }
+  void fence(vow::tx& tx, const vow::lock& held) override { resource_.fence(tx, held); }
   vow::action tcc(const std::string& name, Step attempt, Step confirm, Step cancel) override {
     return resource_.tcc(name, on_postgres(std::move(attempt)), on_postgres(std::move(confirm)),
                          on_postgres(std::move(cancel)));

@@ -10,6 +10,7 @@ namespace {
 void make_tables(const std::string& path, const std::string& tables) {
   sqlite3* file = nullptr;
   const bool made = sqlite3_open(path.c_str(), &file) == SQLITE_OK &&
+                    sqlite3_busy_timeout(file, 10'000) == SQLITE_OK &&
                     sqlite3_exec(file, tables.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK;
   const std::string problem = sqlite3_errmsg(file);
   sqlite3_close(file);
@@ -66,6 +67,7 @@ class SqliteDatabase final : public Database {
   std::unique_ptr<Statements> in(vow::tx& tx) override {
     return std::make_unique<SqliteStatements>(resource_.enlist(tx));
   }
+  void fence(vow::tx& tx, const vow::lock& held) override { resource_.fence(tx, held); }
   vow::action tcc(const std::string& name, Step attempt, Step confirm, Step cancel) override {
     return resource_.tcc(name, on_sqlite(std::move(attempt)), on_sqlite(std::move(confirm)),
                          on_sqlite(std::move(cancel)));
