@@ -53,3 +53,4 @@ add_test(NAME failover COMMAND bench_failover --kills 3 --dir ${CMAKE_CURRENT_BI
 set_tests_properties(failover PROPERTIES LABELS slow TIMEOUT 300)
 
 add_subdirectory(xa)
+add_subdirectory(locks)

@@ -4,6 +4,8 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <set>
+#include <thread>
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -19,10 +21,11 @@
 
 namespace vow::bench {
 
-Processes::Processes(const std::string& dir, std::size_t nodes)
+Processes::Processes(const std::string& dir, std::size_t nodes, std::vector<std::uint16_t> relays)
     : dir_(fmt::format("{}/vow-nodes-{}", dir, ::getpid())),
-      pids_(nodes, 0),
-      ports_(testing::free_ports(3 * nodes)) {
+      pids_(nodes),
+      ports_(testing::free_ports(3 * nodes)),
+      relays_(std::move(relays)) {
   std::filesystem::create_directories(dir_);
   for (std::size_t i = 0; i < nodes; ++i) start(i);
 }
@@ -34,16 +37,22 @@ Processes::~Processes() {
 }
 
 void Processes::start(std::size_t nth) {
+  const auto advertised = [&](std::size_t of) {
+    return fmt::format("127.0.0.1:{}", relays_.empty() ? peer_port(of) : relays_[of]);
+  };
   std::string initial;
-  for (std::size_t i = 0; i < pids_.size(); ++i)
-    initial += fmt::format("{}127.0.0.1:{}", i == 0 ? "" : ",", peer_port(i));
+  for (std::size_t i = 0; i < pids_.size(); ++i) initial += (i == 0 ? "" : ",") + advertised(i);
   const std::vector<std::string> words{VOW_BINARY,          "serve",
                                        "--node.data",       fmt::format("{}/{}", dir_, nth),
                                        "--client.listen",   fmt::format("127.0.0.1:{}", client_port(nth)),
                                        "--peer.listen",     fmt::format("127.0.0.1:{}", peer_port(nth)),
                                        "--http.listen",     fmt::format("127.0.0.1:{}", http_port(nth)),
+                                       "--peer.advertise",  advertised(nth),
                                        "--cluster.initial", initial};
-  const std::string log = fmt::format("{}/{}.log", dir_, nth);
+  pids_[nth] = spawn(words, fmt::format("{}/{}.log", dir_, nth));
+}
+
+pid_t spawn(const std::vector<std::string>& words, const std::string& log) {
   const pid_t pid = ::fork();
   if (pid == 0) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // a benchmark that is interrupted leaves nothing running
@@ -53,11 +62,47 @@ void Processes::start(std::size_t nth) {
     const int out = ::open(log.c_str(), O_CREAT | O_WRONLY | O_APPEND, 0600);
     ::dup2(out, 1);
     ::dup2(out, 2);
-    ::execv(VOW_BINARY, arguments.data());
+    ::closefrom(3);
+    ::execvp(arguments.front(), arguments.data());
     ::_exit(127);
   }
   if (pid < 0) stop("a process cannot be made");
-  pids_[nth] = pid;
+  return pid;
+}
+
+void wait_until(const std::string& what, const std::function<bool()>& holds) {
+  const auto until = std::chrono::steady_clock::now() + std::chrono::minutes(2);
+  for (; !holds(); std::this_thread::sleep_for(std::chrono::milliseconds(10)))
+    if (std::chrono::steady_clock::now() > until) stop("waited two minutes in vain until " + what);
+}
+
+std::size_t Processes::leader() const {
+  std::size_t nth = 0;
+  wait_until("a node leads", [&] { return metric(nth = (nth + 1) % pids_.size(), "vow_leading") == 1; });
+  return nth;
+}
+
+std::optional<std::size_t> Processes::caller_from(std::uint16_t port) const {
+  std::set<std::string> sockets;
+  std::ifstream table("/proc/net/tcp");
+  for (std::string line; std::getline(table, line);) {
+    unsigned from = 0;
+    unsigned long inode = 0;
+    if (std::sscanf(line.c_str(), "%*s %*x:%x %*s %*s %*s %*s %*s %*s %*s %lu", &from, &inode) == 2 &&
+        from == port)
+      sockets.insert(fmt::format("socket:[{}]", inode));
+  }
+  for (std::size_t nth = 0; nth < pids_.size(); ++nth) {
+    std::error_code gone;
+    for (std::filesystem::directory_iterator file(fmt::format("/proc/{}/fd", pids_[nth].load()), gone), end;
+         file != end; file.increment(gone))
+      if (sockets.contains(std::filesystem::read_symlink(*file, gone))) return nth;
+  }
+  return std::nullopt;
+}
+
+void Processes::signal(std::size_t nth, int number) const {
+  if (pids_[nth] > 0) ::kill(pids_[nth], number);
 }
 
 void Processes::kill(std::size_t nth) {
@@ -88,7 +133,7 @@ std::optional<double> Processes::metric(std::size_t nth, const std::string& name
 }
 
 std::size_t Processes::resident_bytes(std::size_t nth) const {
-  std::ifstream statm(fmt::format("/proc/{}/statm", pids_[nth]));
+  std::ifstream statm(fmt::format("/proc/{}/statm", pids_[nth].load()));
   std::size_t total = 0;
   std::size_t resident = 0;
   statm >> total >> resident;

@@ -28,14 +28,6 @@ class Cell {
   explicit Cell(const std::string& dir) : nodes_(dir, count) {}
   static constexpr std::size_t count = 3;
 
-  // Waits for it.
-  std::size_t leader() {
-    for (const auto until = Clock::now() + 120s; Clock::now() < until; std::this_thread::sleep_for(10ms)) {
-      for (std::size_t nth = 0; nth < count; ++nth)
-        if (figure(nth, "vow_leading") == 1) return nth;
-    }
-    stop("nobody leads after two minutes");
-  }
   // How many sagas a node has.
   void wait_for_sagas(std::size_t nth, std::size_t count) {
     for (const auto until = Clock::now() + 300s; Clock::now() < until; std::this_thread::sleep_for(20ms))
@@ -103,7 +95,7 @@ void run(const Flags& flags) {
       R"({"name":"waits","input":")" + input +
       R"(","steps":[{"name":"a","call":"r0/step"},{"name":"b","call":"r0/step","input":{"all":"$.input"},"pivot":true}]})";
   Cell cell(flags.text("dir"));
-  const std::size_t leader = cell.leader();
+  const std::size_t leader = cell.nodes().leader();
   const std::size_t away = (leader + 1) % Cell::count;
   const std::size_t before = cell.nodes().resident_bytes(leader);
 
@@ -132,7 +124,7 @@ void run(const Flags& flags) {
   for (std::size_t nth = 0; nth < Cell::count; ++nth) cell.nodes().kill(nth);
   const auto restarted_at = Clock::now();
   for (std::size_t nth = 0; nth < Cell::count; ++nth) cell.nodes().start(nth);
-  const std::size_t next = cell.leader();
+  const std::size_t next = cell.nodes().leader();
   const double restart_s = seconds_since(restarted_at);
   if (cell.figure(next, "vow_sagas") != static_cast<double>(sagas))
     stop("sagas are lost after kill -9 of all nodes");

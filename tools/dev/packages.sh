@@ -8,7 +8,7 @@ packages_of() { # VERB
     thrift-compiler libthrift-dev libboost-dev libevent-dev libssl-dev zlib1g-dev
     libpoco-dev libcurl4-openssl-dev prometheus-cpp-dev libgoogle-glog-dev libcli11-dev
     libpqxx-dev libmariadb-dev
-    libgtest-dev libgmock-dev librapidcheck-dev libbenchmark-dev curl
+    libgtest-dev libgmock-dev librapidcheck-dev libbenchmark-dev libnghttp2-dev curl
   )
   # Tests start servers of their own.
   local databases=(postgresql mariadb-server sqlite3)
@@ -24,6 +24,7 @@ packages_of() { # VERB
     # What the guide builds, it builds with make.
     test) echo "${build[@]}" "${databases[@]}" make python3 ;;
     bench) echo "${build[@]}" "${databases[@]}" ;;
+    bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;
     lint) echo "${build[@]}" clang-14 clang-format-14 clang-tidy-14 shellcheck ;;
     format) echo clang-format-14 ;;

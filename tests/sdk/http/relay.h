@@ -34,8 +34,12 @@ class Relay {
   // For the nth connection, from 0.
   using Choose = std::function<Way(int nth)>;
 
-  explicit Relay(Choose choose)
+  // For the connection from that port: a function that says whether its bytes are held back now, as in a partition.
+  using Stalls = std::function<std::function<bool()>(std::uint16_t caller)>;
+
+  explicit Relay(Choose choose, Stalls stalls = {})
       : choose_(std::move(choose)),
+        stalls_(std::move(stalls)),
         server_(new Factory(*this), threads_, socket_, new Poco::Net::TCPServerParams) {
     server_.start();
   }
@@ -86,11 +90,14 @@ class Relay {
     const Way way = choose_(connections_++);
     try {
       Socket service(Poco::Net::SocketAddress("127.0.0.1", way.port));
+      service.setNoDelay(true);
+      const auto is_stalled = stalls_ ? stalls_(caller.peerAddress().port()) : nullptr;
       std::size_t answer_left = way.answer_bytes;
       bool has_answer = false;
-      while (!stopping_ && cuts == cuts_ &&
-             pass_once(caller, service, answer_left, has_answer, way.falls_silent)) {
-      }
+      do {
+        while (is_stalled && is_stalled() && !stopping_) Poco::Thread::sleep(5);
+      } while (!stopping_ && cuts == cuts_ &&
+               pass_once(caller, service, answer_left, has_answer, way.falls_silent));
       service.close();
     } catch (const Poco::Exception&) {  // one of the two has gone
     }
@@ -120,6 +127,7 @@ class Relay {
   }
 
   const Choose choose_;
+  const Stalls stalls_;
   std::atomic<bool> stopping_{false};
   std::atomic<int> cuts_{0};
   std::atomic<int> ended_{0};

@@ -29,6 +29,7 @@ done
 
 as_array=true
 if ((${#names[@]} == 0)); then names=("${known[@]}"); elif ((${#names[@]} == 1)); then as_array=false; fi
+[[ " ${names[*]} " != *" locks "* ]] || need_packages_of bench_locks
 build release "${names[@]/#/bench_}" || die "the benchmarks could not be built: the compiler's words are above"
 
 results=()
