@@ -83,7 +83,7 @@ void change_leader_under(Cell& cell, std::size_t count) {
   const std::size_t leader = cell.nodes->leader();
   cell.nodes->kill(leader);
   (void)cell.nodes->leader();
-  // Once at once, and once when only the new leader's renewals can have kept them.
+  // They are checked now, and again when only the new leader's renewals can have kept them.
   for (const auto at : {Clock::now(), Clock::now() + lease * 6 / 5}) {
     std::this_thread::sleep_until(at);
     for_each_of(count, [&](std::size_t nth) {
@@ -95,6 +95,24 @@ void change_leader_under(Cell& cell, std::size_t count) {
   for_each_of(count, [&](std::size_t nth) { held[nth].reset(); });
   fmt::print("the leader was killed while {} locks were held: none was lost, none was granted twice\n",
              count);
+}
+
+// More threads of one process wait than a connection may have calls under way. Its renewals must get through all the same.
+void wait_in_a_crowd(Cell& cell) {
+  constexpr std::size_t count = 1'200;
+  client one(cell.options(10s));
+  lock first = one.lock("crowded");
+  std::vector<std::jthread> threads(count);
+  for (std::jthread& each : threads) each = std::jthread([&] { (void)one.lock("crowded", {.wait = 200s}); });
+  wait_until("all of them wait",
+             [&] { return cell.nodes->metric(cell.nodes->leader(), "vow_locks_waiting") == count; });
+  wait_until("the lease is renewed", [&, before = first.time_left()]() mutable {
+    const auto left = first.time_left();
+    return left > std::exchange(before, left);
+  });
+  first.release();
+  threads.clear();
+  fmt::print("{} threads of one process waited for one lock, and all were served\n", count);
 }
 
 class History {
@@ -129,7 +147,7 @@ class History {
   std::map<std::string, std::map<std::uint64_t, Hold>> holds_;
 };
 
-// The last of the names is held for seconds, so that faults meet a holder.
+// One of the names is held for seconds, so that faults meet a holder.
 void hold_once(client& of, Random& random, History& history, bool for_long) {
   const std::string name = for_long ? "long" : fmt::format("short/{}", random.below(2));
   const auto asked = Clock::now();
@@ -189,6 +207,7 @@ const char* harm(Cell& cell, Random& random, std::size_t nth) {
 void run(const Flags& flags) {
   Cell cell;
   change_leader_under(cell, flags.count("held"));
+  wait_in_a_crowd(cell);
 
   Random random(std::random_device{}());
   History history;
