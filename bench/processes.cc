@@ -43,7 +43,7 @@ void Processes::start(std::size_t nth) {
   std::string initial;
   for (std::size_t i = 0; i < pids_.size(); ++i) initial += (i == 0 ? "" : ",") + advertised(i);
   const std::vector<std::string> words{VOW_BINARY,          "serve",
-                                       "--node.data",       fmt::format("{}/{}", dir_, nth),
+                                       "--node.data",       data_of(nth),
                                        "--client.listen",   fmt::format("127.0.0.1:{}", client_port(nth)),
                                        "--peer.listen",     fmt::format("127.0.0.1:{}", peer_port(nth)),
                                        "--http.listen",     fmt::format("127.0.0.1:{}", http_port(nth)),

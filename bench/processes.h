@@ -29,6 +29,7 @@ class Processes {
   [[nodiscard]] std::uint16_t client_port(std::size_t nth) const { return ports_[nth]; }
   [[nodiscard]] std::uint16_t peer_port(std::size_t nth) const { return ports_[pids_.size() + nth]; }
   [[nodiscard]] std::uint16_t http_port(std::size_t nth) const { return ports_[2 * pids_.size() + nth]; }
+  [[nodiscard]] std::string data_of(std::size_t nth) const { return dir_ + "/" + std::to_string(nth); }
 
   void start(std::size_t nth);
   void kill(std::size_t nth);

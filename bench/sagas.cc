@@ -3,13 +3,13 @@
 // Steps are done at once: by a process that polls, as those with the SDK do, or by a small HTTP server. All of them share
 // this machine. Beside the rate: what a saga costs in records, syncs and processor time.
 #include <atomic>
+#include <filesystem>
 #include <string_view>
 #include <thread>
 
 #include <fmt/format.h>
 #include <netinet/in.h>
 #include <sys/epoll.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -159,13 +159,18 @@ class Sagas {
   std::atomic<std::size_t> on_their_way_{0};
 };
 
-double cpu_us() {
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  const auto of = [](const timeval& t) {
-    return static_cast<double>(t.tv_sec) * 1e6 + static_cast<double>(t.tv_usec);
-  };
-  return of(usage.ru_utime) + of(usage.ru_stime);
+// By the names of the threads (docs/ARCHITECTURE.md).
+std::map<std::string, double> cpu_us() {
+  std::map<std::string, double> all;
+  for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
+    std::string name;
+    double nanoseconds = 0;
+    std::ifstream(task.path() / "comm") >> name;
+    std::ifstream(task.path() / "schedstat") >> nanoseconds;
+    const bool is_of_node = name.starts_with("vow-") && !name.starts_with("vow-bench");
+    all[is_of_node ? name.substr(0, name.find('-', 4)) : "clients and services"] += nanoseconds / 1'000;
+  }
+  return all;
 }
 
 std::string list_of(const std::string& call, const std::string& undo) {
@@ -180,13 +185,19 @@ std::string measure(CellInProcess& cell, const char* name, const std::string& li
   Sagas sagas(cell, list, at_once);
   (void)sagas.run(1s);
   const auto before = cell.figures();
-  const double cpu_before = cpu_us();
+  auto cpu_before = cpu_us();
   const auto begun = std::chrono::steady_clock::now();
   const auto done =
       static_cast<double>(sagas.run(std::chrono::duration_cast<std::chrono::steady_clock::duration>(
           std::chrono::duration<double>(seconds))));
   const double took = std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
-  const double cpu = (cpu_us() - cpu_before) / done;
+  double cpu = 0;
+  std::vector<std::string> shares;
+  for (const auto& [threads, us] : cpu_us()) {
+    const double each = (us - cpu_before[threads]) / done;
+    cpu += each;
+    if (each >= 0.1) shares.push_back(fmt::format("{} {:.1f}", threads, each));
+  }
   const auto after = cell.figures();
   const double records = static_cast<double>(after.records - before.records) / done;
   const double bytes = static_cast<double>(after.record_bytes - before.record_bytes) / done;
@@ -194,6 +205,7 @@ std::string measure(CellInProcess& cell, const char* name, const std::string& li
   sagas.finish();
   fmt::print("{:<24}{:>10.0f}{:>10.2f}{:>10.0f}{:>10.4f}{:>10.1f}\n", name, done / took, records, bytes,
              syncs, cpu);
+  fmt::print("  us by thread: {}\n", fmt::join(shares, ", "));
   std::fflush(stdout);
   return fmt::format(
       R"("{}":{{"per_s":{:.0f},"records":{:.2f},"bytes":{:.0f},"syncs":{:.4f},"cpu_us":{:.1f}}})", name,

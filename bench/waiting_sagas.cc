@@ -2,9 +2,11 @@
 //
 //   begin     how fast they begin, and the longest that one waited, with snapshots written meanwhile
 //   memory    of a node, for each saga
+//   snapshot  how long the largest one took to write
 //   catch up  how long a member needs that was away while the last third began
 //   restart   after kill -9 of all three, until a leader knows all of them
 //   finish    how fast they end once the service is there
+#include <filesystem>
 #include <thread>
 
 #include <fmt/format.h>
@@ -12,6 +14,7 @@
 #include "bench/commit_load.h"
 #include "bench/options.h"
 #include "bench/processes.h"
+#include "storage/snapshot_names.h"
 
 namespace vow::bench {
 namespace {
@@ -88,6 +91,26 @@ class Beginner {
   std::atomic<double> slowest_ms_{0};
 };
 
+struct Snapshot {
+  std::uintmax_t bytes = 0;
+  double seconds = 0;
+};
+
+// Watches the file that a node writes its snapshots to.
+Snapshot largest_snapshot(const std::string& data, const std::stop_token& over) {
+  const std::string file = data + "/snapshots/" + storage::snapshot_names::written_temporary;
+  Snapshot largest;
+  std::uintmax_t last = 0;
+  for (auto begun = Clock::now(); !over.stop_requested(); std::this_thread::sleep_for(5ms)) {
+    std::error_code none;
+    const std::uintmax_t bytes = std::filesystem::file_size(file, none);
+    if (none || bytes < last) begun = Clock::now();
+    last = none ? 0 : bytes;
+    if (last >= largest.bytes) largest = {last, seconds_since(begun)};
+  }
+  return largest;
+}
+
 void run(const Flags& flags) {
   const std::size_t sagas = flags.count("sagas");
   const std::string input(flags.count("bytes"), 'x');
@@ -99,6 +122,9 @@ void run(const Flags& flags) {
   const std::size_t away = (leader + 1) % Cell::count;
   const std::size_t before = cell.nodes().resident_bytes(leader);
 
+  Snapshot snapshot;
+  std::jthread watcher(
+      [&](const std::stop_token& over) { snapshot = largest_snapshot(cell.nodes().data_of(leader), over); });
   const auto begun_at = Clock::now();
   double slowest = 0;
   {
@@ -120,6 +146,9 @@ void run(const Flags& flags) {
   cell.wait_for_sagas(away, sagas);
   const double catch_up_s = seconds_since(back_at);
   fmt::print("the member that was away has all of them after {:.1f} s\n", catch_up_s);
+  watcher = {};
+  fmt::print("the leader's largest snapshot, of {} MB, took {:.1f} s\n", snapshot.bytes / 1'000'000,
+             snapshot.seconds);
 
   for (std::size_t nth = 0; nth < Cell::count; ++nth) cell.nodes().kill(nth);
   const auto restarted_at = Clock::now();
