@@ -212,9 +212,10 @@ std::shared_ptr<Connection> Link::find_leader() {
       reopen_ = false;
       if (!hint_.empty()) candidates.push_back(std::exchange(hint_, {}));
     }
-    // A member that hangs costs a timeout each time it is asked.
-    for (const std::string& each : options_.coordinators)
-      if (candidates.empty() || each != candidates.front()) candidates.push_back(each);
+    // A member that hangs costs a timeout, which a lease cannot always afford. So it is asked last.
+    std::remove_copy(options_.coordinators.begin(), options_.coordinators.end(),
+                     std::back_inserter(candidates), silent_);
+    if (!silent_.empty()) candidates.push_back(std::exchange(silent_, {}));
     // If a member names another one as the leader, that one is asked next, but only once.
     for (std::size_t i = 0; i < candidates.size() && i < options_.coordinators.size() * 2 + 2; ++i) {
       std::string leads;
@@ -307,7 +308,11 @@ void Link::poll(const std::shared_ptr<Connection>& connection) {
   // The session is given up, or no longer right. So the leader need not wait until it expires.
   wire::CloseSession goodbye;
   goodbye.session = connection->session();
-  (void)connection->client().close_session(goodbye, goodbye_timeout);
+  const auto closed = connection->client().close_session(goodbye, goodbye_timeout);
+  if (!closed && closed.error().failure() != nullptr) {
+    silent_ = connection->address;
+    return;
+  }
   const std::lock_guard lock(mutex_);
   if (hint_.empty()) hint_ = connection->address;
 }

@@ -180,7 +180,8 @@ class Link {
   bool reporting_ = false;     // a report is on its way
   Instant report_again_ = {};  // the next report is not sent earlier
 
-  Random random_;  // only the link's thread uses it
+  Random random_;       // only the link's thread uses it
+  std::string silent_;  // likewise: the member that did not answer when its session was given up
   std::thread thread_;
 };
 
