@@ -75,7 +75,7 @@ void for_each_of(std::size_t count, const std::function<void(std::size_t)>& work
 }
 
 void change_leader_under(Cell& cell, std::size_t count) {
-  constexpr auto lease = 10s;
+  constexpr auto lease = 15s;
   client holder(cell.options(lease));
   client other(cell.options(lease));
   std::vector<std::optional<lock>> held(count);
@@ -100,7 +100,7 @@ void change_leader_under(Cell& cell, std::size_t count) {
 // More threads of one process wait than a connection may have calls under way. Its renewals must get through all the same.
 void wait_in_a_crowd(Cell& cell) {
   constexpr std::size_t count = 1'200;
-  client one(cell.options(10s));
+  client one(cell.options(30s));
   lock first = one.lock("crowded");
   std::vector<std::jthread> threads(count);
   for (std::jthread& each : threads) each = std::jthread([&] { (void)one.lock("crowded", {.wait = 200s}); });

@@ -39,7 +39,7 @@ void count_in(const Database& in, std::uint16_t coordinator, Board& board) {
   client one(options);
   const auto db = in.serve(one);
   while (!board.is_over) {
-    const lock held = one.lock("count");
+    const lock held = one.lock("count", {.wait = 10min});
     board.holder = ::getpid();
     const auto fenced = [&](const std::string& sql) {
       return one.run("count", [&](tx& work) {

@@ -9,7 +9,7 @@
 #include <thread>
 
 #include <poll.h>
-#include <spawn.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -51,6 +51,7 @@ class Watchdog {
 
  private:
   [[noreturn]] void watch() {
+    ::prctl(PR_SET_NAME, "lock-watchdog");  // `killall vow` must leave it
     sigset_t all;
     sigfillset(&all);
     ::sigprocmask(SIG_BLOCK, &all, nullptr);
@@ -73,29 +74,42 @@ class Watchdog {
 // The command, which leads a process group. One exists at a time.
 class ProcessGroup {
  public:
+  // The process waits for begin(), so that the watchdog can be told of it first.
   ProcessGroup(std::vector<std::string>& command, const Environment& environment) {
     std::vector<std::string> variables;
     for (const auto& [name, value] : environment) variables.push_back(name + "=" + value);
     std::signal(SIGCHLD, SIG_DFL);  // if it is ignored, no exit status is kept
-    posix_spawnattr_t how;
-    ::posix_spawnattr_init(&how);
-    ::posix_spawnattr_setflags(&how, POSIX_SPAWN_SETPGROUP);
-    pid_t child = 0;
-    const int failure = ::posix_spawnp(&child, command.front().c_str(), nullptr, &how,
-                                       pointers_to(command).data(), pointers_to(variables).data());
-    ::posix_spawnattr_destroy(&how);
-    if (failure != 0) throw cannot_run(command.front(), failure);
-    id = child;
+    const std::vector<char*> arguments = pointers_to(command);
+    const std::vector<char*> settings = pointers_to(variables);
+    std::array<int, 2> ends{};
+    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0 || (id = ::fork()) < 0)
+      throw cannot_run(command.front(), errno);
+    if (id == 0) {
+      ::close(ends[0]);
+      if (char go = 0; ::read(ends[1], &go, 1) == 1)
+        ::execvpe(arguments[0], arguments.data(), settings.data());
+      const int why = errno;
+      ::send(ends[1], &why, sizeof why, MSG_NOSIGNAL);
+      ::_exit(127);
+    }
+    ::close(ends[1]);
+    to_child_ = ends[0];
+    ::setpgid(id, id);
     handle_signals(send);
   }
   ~ProcessGroup() {
     handle_signals(SIG_DFL);
     send(SIGKILL);
     ::waitpid(id, nullptr, 0);
+    ::close(to_child_);
   }
   ProcessGroup(const ProcessGroup&) = delete;
   ProcessGroup& operator=(const ProcessGroup&) = delete;
 
+  void begin(const std::string& program) const {
+    ::send(to_child_, "", 1, MSG_NOSIGNAL);
+    if (int why = 0; ::read(to_child_, &why, sizeof why) > 0) throw cannot_run(program, why);
+  }
   // A command that has tried to read the terminal is stopped, and would not act on the signal.
   static void send(int signal) {
     ::kill(-id, signal);
@@ -121,6 +135,8 @@ class ProcessGroup {
     std::ranges::transform(texts, all.begin(), [](std::string& each) { return each.data(); });
     return all;
   }
+
+  int to_child_ = -1;
 };
 
 }  // namespace
@@ -136,6 +152,8 @@ std::optional<int> run_while_held(const lock& held, std::vector<std::string> com
     watchdog.give({ProcessGroup::id, now + held.time_left() + grace});
   };
   extend();
+  if (!held.is_held()) return std::nullopt;
+  group.begin(command.front());
 
   std::mutex mutex;
   std::condition_variable_any changed;
@@ -151,7 +169,7 @@ std::optional<int> run_while_held(const lock& held, std::vector<std::string> com
   while (!changed.wait_for(guard, held.lost(), grace / 2, has_ended) && held.is_held()) extend();
   if (held.is_held()) return status;
   ProcessGroup::send(SIGTERM);
-  changed.wait_for(guard, grace, has_ended);
+  std::this_thread::sleep_for(grace);  // also if the command has ended: its children may still clean up
   ProcessGroup::send(SIGKILL);
   return std::nullopt;
 }

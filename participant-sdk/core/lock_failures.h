@@ -52,7 +52,8 @@ inline lock_lost lock_is_lost(const std::string& xid, const std::string& name, c
 inline rolled_back lock_without_transaction(const wire::AcquireLock& asked) {
   return rolled_back(
       {.code = "VOW-5044",
-       .what = fmt::format("the transaction ended while it asked for the lock '{}'", asked.name),
+       .what = fmt::format("the transaction ended, or lost its lease, while it asked for the lock '{}'",
+                           asked.name),
        .hint = "run it again",
        .xid = asked.xid,
        .retryable = true});

@@ -63,7 +63,7 @@ wire::AcquireLock request_for(std::string_view name, const lock_options& options
 
 // Asks until the request does not wait any more, or the time is up. Ends early if its lease is lost, or at `stop`.
 rpc::CallResult<wire::LockAnswer> wait_in_queue(const HeldLock& held, wire::AcquireLock& asked, Instant until,
-                                                const std::stop_token& stop) {
+                                                Instant give_up, const std::stop_token& stop) {
   client_core& core = held.core;
   std::stop_source either;
   const std::stop_callback at_stop(stop, [&] { either.request_stop(); });
@@ -78,17 +78,24 @@ rpc::CallResult<wire::LockAnswer> wait_in_queue(const HeldLock& held, wire::Acqu
       asked.wait_ms = static_cast<std::int32_t>(wait.count());
       at.acquire_lock(asked, wait + patience, done);
     };
-    auto answer = core.link().ask_leader<wire::LockAnswer>(call, until + patience, either.get_token());
+    auto answer = core.link().ask_leader<wire::LockAnswer>(call, give_up, either.get_token());
     if (may_wait) core.leases().long_calls.release();
-    if (!answer || answer->state != wire::LockState::waiting || core.clock().now() >= until) return answer;
-    if (!may_wait) core.pause(lock_ask_again, either.get_token());
+    const wire::Problem* const why = answer ? nullptr : answer.error().problem();
+    const bool has_no_room = why != nullptr && why->code == wire::ProblemCode::overloaded;
+    const bool goes_on = has_no_room || (answer && answer->state == wire::LockState::waiting);
+    if (!goes_on || either.stop_requested() || core.clock().now() >= until) return answer;
+    if (!may_wait || has_no_room) core.pause(lock_ask_again, either.get_token());
   }
 }
 
 // Null: others hold it, and the request was not to queue. A request whose lease is lost begins again under the next one.
 std::unique_ptr<HeldLock> acquire(client_core& core, wire::AcquireLock asked, const lock_options& options,
                                   Instant until) {
-  const Instant give_up = until + core.options().call_timeout;
+  // However short the wait for others is, there is time to look for the leader among members that hang.
+  const auto patience = core.options().call_timeout;
+  const Instant give_up =
+      std::max<Instant>(until, core.clock().now() + patience * std::ssize(core.options().coordinators)) +
+      patience;
   do {
     core.check_process();
     const auto begun = core.leases().begin(give_up, options.stop);
@@ -101,7 +108,7 @@ std::unique_ptr<HeldLock> acquire(client_core& core, wire::AcquireLock asked, co
     for (const lock* each : options.holding) {
       if (each->inside().request.lease == asked.lease) asked.holding.push_back(each->inside().request.number);
     }
-    const auto answer = wait_in_queue(*held, asked, until, options.stop);
+    const auto answer = wait_in_queue(*held, asked, until, give_up, options.stop);
     if (options.stop.stop_requested()) throw stopped("lock " + asked.name);
     if (core.leases().time_left(held->request).count() == 0) continue;
     if (!answer) {
@@ -131,8 +138,10 @@ std::unique_ptr<HeldLock> acquire(client_core& core, wire::AcquireLock asked, co
       default:
         break;  // it has ended, and the answer that said why was lost
     }
-  } while (core.clock().now() < give_up);
-  throw lock_unavailable(asked, "the lease of this process was lost meanwhile");
+  } while (!asked.__isset.xid && core.clock().now() < give_up);
+  // The first request may have been granted, and a second one would wait for it.
+  if (asked.__isset.xid) throw lock_without_transaction(asked);
+  throw lock_unavailable(asked, "an answer or the lease was lost, and there was no time to ask again");
 }
 
 }  // namespace

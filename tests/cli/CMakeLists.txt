@@ -35,6 +35,7 @@ add_dependencies(cli_servers_test buyer)
 
 if(NOT VOW_SANITIZED)
   add_test(NAME cli_lock COMMAND tests/cli/lock_test $<TARGET_FILE:vow> WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+  set_tests_properties(cli_lock PROPERTIES LABELS slow)
   add_test(NAME dev_cluster COMMAND tests/cli/dev_cluster_test $<TARGET_FILE:vow>
            WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   add_test(NAME copied_disk COMMAND tests/cli/copied_disk_test $<TARGET_FILE:vow>

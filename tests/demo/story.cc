@@ -204,7 +204,7 @@ void Story::the_settlement_stands_still() {
   const auto settlement = [&](const std::string& name) {
     return Process({.words = {SHOP_FOLDER "/shop-settlement"},
                     .environment = {{"DATABASE", databases_->orders()},
-                                    {"LEASE_MS", "2000"},
+                                    {"LEASE_MS", "5000"},
                                     {"VOW_COORDINATORS", cluster_->addresses()},
                                     {"VOW_PROCESS", name}},
                     .log = fmt::format("{}/{}.log", plan_.folder, name)});

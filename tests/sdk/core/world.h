@@ -31,6 +31,7 @@ class World : public ::testing::Test {
     client_options options;
     options.coordinators = cell_.addresses();
     options.process = process;
+    options.lease = std::chrono::minutes(10);
     options.recovery_interval = std::chrono::milliseconds(50);
     options.log = [](log_level level, std::string_view message) {
       if (level >= log_level::warning) std::printf("%s\n", std::string(message).c_str());

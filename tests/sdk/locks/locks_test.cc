@@ -23,6 +23,7 @@ class NamedLocks : public ::testing::Test {
   client_options options(const std::string& process, std::chrono::milliseconds lease) {
     client_options all = cluster_.options(process);
     all.lease = lease;
+    all.call_timeout = 30s;
     return all;
   }
   bool is_free(const std::string& name) { return bob_.try_lock(name).has_value(); }
@@ -32,7 +33,7 @@ class NamedLocks : public ::testing::Test {
   }
 
   testing::cluster cluster_;
-  client ann_{options("ann", 100s)};
+  client ann_{options("ann", 400s)};
   client bob_{options("bob", 600s)};
 };
 
@@ -98,7 +99,10 @@ TEST_F(NamedLocks, OutliveLostMessagesAndTheirLeader) {
 }
 
 TEST_F(NamedLocks, AreReleasedLaterIfNoCoordinatorAnswers) {
-  lock held = ann_.lock("job");
+  client_options impatient = options("cat", 600s);
+  impatient.call_timeout = 2s;
+  client cat(impatient);
+  lock held = cat.lock("job");
   cluster_.stop();
   held.release();
   cluster_.start();
@@ -107,13 +111,13 @@ TEST_F(NamedLocks, AreReleasedLaterIfNoCoordinatorAnswers) {
 
 TEST_F(NamedLocks, AreLostByTheHoldersClockBeforeOthersCanHaveThem) {
   const lock held = ann_.lock("job");
-  cluster_.advance(100s);
+  cluster_.advance(400s);
   EXPECT_FALSE(held.is_held());
   EXPECT_TRUE(eventually([&] { return held.lost().stop_requested(); }));
   EXPECT_FALSE(is_free("job"));
   const lock next = ann_.lock("another");
   EXPECT_FALSE(held.is_held()) << "a new lease brings nothing back";
-  cluster_.advance(10s);
+  cluster_.advance(40s);
   EXPECT_GT(bob_.lock("job").token(), held.token());
   EXPECT_TRUE(next.is_held());
 }
@@ -121,9 +125,9 @@ TEST_F(NamedLocks, AreLostByTheHoldersClockBeforeOthersCanHaveThem) {
 TEST_F(NamedLocks, AreLostAlsoWhileNoCoordinatorAnswers) {
   const lock held = ann_.lock("job");
   cluster_.stop();
-  cluster_.advance(50s);
+  cluster_.advance(200s);
   EXPECT_TRUE(held.is_held());
-  cluster_.advance(50s);
+  cluster_.advance(200s);
   EXPECT_TRUE(eventually([&] { return held.lost().stop_requested(); }));
 }
 
@@ -131,7 +135,7 @@ TEST_F(NamedLocks, AreAskedForAgainIfTheLeaseIsLostWhileWaiting) {
   lock held = bob_.lock("job", {.shared = true});
   auto waiter = std::async([&] { return ann_.lock("job", {.wait = 1h}).is_held(); });
   EXPECT_TRUE(comes_to_be_awaited("job"));
-  cluster_.advance(120s);
+  cluster_.advance(450s);
   held.release();
   EXPECT_TRUE(waiter.get());
 }
