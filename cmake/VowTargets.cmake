@@ -121,8 +121,8 @@ endfunction()
 
 # Runs a program's cases once more, with MySQL's own server in the place of MariaDB's, if `./dev test` could fetch it.
 function(vow_test_on_mysql name shards labels)
-  set(server ${PROJECT_SOURCE_DIR}/build/mysql/mysqld)
-  if(EXISTS ${server})
+  file(GLOB server CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/build/mysql/mysqld) # it may come after the first build
+  if(server)
     list(APPEND VOW_TEST_ENVIRONMENT VOW_MYSQLD=${server})
     vow_add_shards(${name}_on_mysql ${shards} "${labels}" ${ARGN})
   endif()
