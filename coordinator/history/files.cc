@@ -73,6 +73,15 @@ Result<std::string> read_all(storage::Disk& disk, const std::string& name) {
 
 }  // namespace
 
+void Files::One::note_block(std::uint64_t bytes, std::uint64_t from_ms, std::uint64_t to_ms) const {
+  constexpr std::uint64_t part_bytes = 64u << 10;
+  if (parts.empty()) parts.push_back({0, 0, from_ms, to_ms});
+  if (parts.back().size >= part_bytes)
+    parts.push_back({parts.back().offset + parts.back().size, 0, from_ms, to_ms});
+  Part& last = parts.back();
+  last = {last.offset, last.size + bytes, std::min(last.first_ms, from_ms), std::max(last.last_ms, to_ms)};
+}
+
 std::string Files::name_of(std::uint64_t number) const {
   return fmt::format("{}-{:010}", options_.name, number);
 }
@@ -143,6 +152,7 @@ Result<void> Files::append(const Block& block) {
   }
   One& last = files_.back();
   if (const auto written = last_->write(last.size, bytes); !written) return written;
+  if (last.size == 0 || !last.parts.empty()) last.note_block(bytes.size(), block.first_ms, block.last_ms);
   last.size += bytes.size();
   bytes_ += bytes.size();
   applied_ = block.applied;
@@ -172,12 +182,25 @@ Result<void> Files::read_back(std::uint64_t since_ms, std::uint64_t until_ms, co
     const bool is_older = nth + 1 < files_.size() && files_[nth + 1].first_ms + overlap_ms < since_ms;
     if (is_older) return {};
     if (files_[nth].first_ms > until_ms + overlap_ms) continue;
-    const auto bytes = read_all(*disk_, name_of(files_[nth].number));
-    if (!bytes) return Failure{bytes.error()};
-    const std::vector<Found> blocks = blocks_of(*bytes);
-    for (auto at = blocks.rbegin(); at != blocks.rend(); ++at) {
-      if (at->last_ms < since_ms || at->first_ms > until_ms) continue;
-      if (!each(at->first_ms, at->entries)) return {};
+    const One& one = files_[nth];
+    auto file = disk_->open(name_of(one.number), storage::Disk::Open::existing);
+    if (!file) return Failure{file.error()};
+    if (one.parts.empty()) {
+      const auto bytes = (*file)->read(0, one.size);
+      if (!bytes) return Failure{bytes.error()};
+      for (const Found& block : blocks_of(*bytes))
+        one.note_block(header_bytes + block.entries.size(), block.first_ms, block.last_ms);
+    }
+    const auto is_wanted = [&](const auto& some) {
+      return some.last_ms >= since_ms && some.first_ms <= until_ms;
+    };
+    for (auto part = one.parts.rbegin(); part != one.parts.rend(); ++part) {
+      if (!is_wanted(*part)) continue;
+      const auto bytes = (*file)->read(part->offset, part->size);
+      if (!bytes) return Failure{bytes.error()};
+      const std::vector<Found> blocks = blocks_of(*bytes);
+      for (auto at = blocks.rbegin(); at != blocks.rend(); ++at)
+        if (is_wanted(*at) && !each(at->first_ms, at->entries)) return {};
     }
   }
   return {};

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "coordinator/base/ids.h"
 #include "storage/disk.h"
@@ -52,10 +53,20 @@ class Files {
                                                 const Each& each) const;
 
  private:
+  // Blocks that follow one another. A search reads only those parts of a file whose time it wants.
+  struct Part {
+    std::uint64_t offset = 0;
+    std::uint64_t size = 0;
+    std::uint64_t first_ms = 0;
+    std::uint64_t last_ms = 0;
+  };
   struct One {
     std::uint64_t number = 0;
     std::uint64_t first_ms = 0;
     std::uint64_t size = 0;
+    mutable std::vector<Part> parts{};  // of a file from before this start: empty until it is first read
+
+    void note_block(std::uint64_t bytes, std::uint64_t from_ms, std::uint64_t to_ms) const;
   };
   Files(storage::Disk& disk, Options options) : disk_(&disk), options_(std::move(options)) {}
   [[nodiscard]] std::string name_of(std::uint64_t number) const;

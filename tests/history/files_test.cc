@@ -49,6 +49,19 @@ TEST_F(HistoryFiles, AreReadFromTheirEnd) {
   EXPECT_EQ(looked_at, 2u);
 }
 
+TEST_F(HistoryFiles, FindEachTimeInALargeFileThatGrowsAlsoAfterARestart) {
+  const auto block = [](std::uint64_t nth) { return std::string(30'000, static_cast<char>('a' + nth)); };
+  Files files = open();
+  for (std::uint64_t last = 1; last <= 12; ++last) {
+    if (last == 8) files = open();
+    append(files, last, block(last));
+    EXPECT_EQ(read(files).size(), last);
+    for (std::uint64_t nth = 1; nth <= last; ++nth)
+      EXPECT_TRUE(read(files, nth * minute, nth * minute) == std::vector{block(nth)})
+          << nth << " of " << last;
+  }
+}
+
 TEST_F(HistoryFiles, GoOnWhereTheyEnded) {
   Files files = open();
   append(files, 5, "a");
