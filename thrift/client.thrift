@@ -332,6 +332,8 @@ struct Wait {
   2: i64 begun_ms (min = "1"),
   3: list<string> works_in (check = "name", max = "64"),
   4: string waits_in (check = "name", max = "64"),
+  /** For people, if it is known: "the row of item with name = tea". */
+  5: optional string row (max = "200"),
 }
 
 struct Waits {
@@ -367,6 +369,10 @@ struct ListTransactions {
   /** Only those with a branch on this resource. */
   2: optional string resource (check = "name", max = "64"),
   3: i32 limit = 100 (min = "1", max = "10000"),
+  /** Leave out those that have ended. */
+  4: bool unfinished = false,
+  /** Of the unfinished ones, only those that began after this one: the next page. */
+  5: optional string after (check = "xid"),
 }
 
 struct Transaction {
@@ -383,6 +389,9 @@ struct BranchShown {
   5: i64 attempts,
   6: string last_error,
   7: i64 next_attempt_in_ms,
+  /** When it voted, and when it confirmed the outcome. 0: it has not, or this node did not lead then. */
+  8: i64 voted_ms = 0,
+  9: i64 confirmed_ms = 0,
 }
 
 /** An operator's word about a branch that could not finish. */
@@ -410,6 +419,8 @@ struct TransactionShown {
   10: string name,
   /** What whoever has asked for its rollback gave as the cause. */
   11: string why,
+  /** When its outcome was settled. 0: it is not, or this node does not know when. */
+  12: i64 decided_ms = 0,
 }
 
 struct Saga {
@@ -422,6 +433,10 @@ struct ListSagas {
   /** As its list of steps has it. */
   2: optional string name (check = "name", max = "64"),
   3: i32 limit = 100 (min = "1", max = "10000"),
+  /** Leave out those that have ended. */
+  4: bool unfinished = false,
+  /** Of the unfinished ones, only those that began after this one: the next page. */
+  5: optional string after (check = "saga"),
 }
 
 struct StepShown {
@@ -439,6 +454,8 @@ struct StepShown {
   7: string at,
   8: bool pivot,
   9: string output (json = "true"),
+  /** When the attempt began that is not answered yet; 0: there is none. */
+  10: i64 attempted_ms = 0,
 }
 
 /** What an operator has done to a saga. */
@@ -643,6 +660,15 @@ struct ResourceShown {
   5: i64 oldest_ms,
   /** Commands confirmed in this term. */
   6: i64 done,
+  /** How long the latest of them took until they were confirmed, on average. */
+  7: i64 confirms_in_ms = 0,
+  /** The latest error, while commands fail. */
+  8: string last_error = "",
+  /** The transaction of the oldest command. Empty: there is none, or it is a saga's step. */
+  9: string oldest_xid = "",
+  /** While nobody serves it: the last process that did, if that went away without closing its session, and how long ago. */
+  10: string lost_process = "",
+  11: i64 lost_for_ms = 0,
 }
 
 struct Resources {
@@ -832,6 +858,92 @@ struct RevokeLock {
   4: string why (min = "1", max = "1024"),
 }
 
+// --- how things are
+
+/** Something that needs attention. */
+struct Finding {
+  /** For programs: docs/operations.md lists them. */
+  1: string kind,
+  /** Nothing can commit, or something cannot end and keeps its locks. */
+  2: bool critical,
+  /** What is wrong, and what to do: sentences for people. */
+  3: string what,
+  4: string advice,
+  /** The latest error, in the words of whoever has reported it. */
+  5: optional string error,
+  /** What it is about. Of transactions and sagas it names one as an example. */
+  6: optional string resource,
+  7: optional string xid,
+  8: optional string saga,
+  9: optional string node,
+}
+
+/** A place in a database where transactions have waited for locks in the last seconds. */
+struct HotRow {
+  1: string resource,
+  /** Empty: they wait in statements of their own, for a connection, or for the database as a whole. */
+  2: string row,
+  /** How many at a time, on average. */
+  3: i64 waiting,
+}
+
+struct DeadlockShown {
+  1: i64 at_ms,
+  /** It was among named locks, and not among databases. */
+  2: bool of_locks,
+  /** Who had to give way: a transaction's xid, or the process whose request for a lock was refused. */
+  3: string victim,
+  /** Names of resources or of locks. */
+  4: string held,
+  5: string wanted,
+}
+
+struct AwaitStatus {
+  /** The version that the caller has. The answer waits until there is another one, at most wait_ms. */
+  1: string after = "" (max = "32"),
+  2: i32 wait_ms = 0 (max = "60000"),
+}
+
+/** How things are, at most a second ago. A node that does not lead knows only of itself. */
+struct Status {
+  1: string node,
+  2: bool leading,
+  /** As long as it stays the same, the lists of this node need not be asked for again. */
+  3: string version,
+  4: i64 clock_ms,
+  /** The critical ones first. */
+  5: list<Finding> findings,
+  /** There are more than these. */
+  6: bool has_more,
+  /** How many are unfinished. */
+  7: i64 transactions,
+  8: i64 sagas,
+  9: list<HotRow> hot_rows,
+  /** The latest that this leader has ended. */
+  10: list<DeadlockShown> deadlocks,
+}
+
+struct ListSamples {
+  1: i64 since_ms = 0,
+}
+
+/** The figures of one second. */
+struct Sample {
+  1: i64 at_ms,
+  2: i64 commits,
+  /** From their beginning until their decision was proposed: the sum, and the longest. */
+  3: i64 took_ms,
+  4: i64 longest_ms,
+  /** Only the node that led then has these two. */
+  5: optional i64 rollbacks,
+  /** Commands that participants had not confirmed. */
+  6: optional i64 backlog,
+}
+
+struct Samples {
+  1: list<Sample> samples,
+}
+
 service Coordinator {
   /** Someone is there. Answered before any other work is waited for, and whoever leads. */
   Done ping(1: Nothing request),
@@ -920,13 +1032,19 @@ service Coordinator {
 
   // --- operators
 
-  /** Transactions that this node knows, open ones first. */
+  /** What needs attention, and what to do about it. It can wait until something changes. */
+  Status show_status(1: AwaitStatus request) throws (1: Problem problem)
+    (http = "GET /v1/status", role = "operator"),
+  /** The figures of the last hour, a second apart, as far as this node has seen them. */
+  Samples list_samples(1: ListSamples request) throws (1: Problem problem)
+    (http = "GET /v1/samples", role = "operator"),
+  /** Transactions that this node knows: unfinished ones, the oldest first, then those that have ended lately. */
   Transactions list_transactions(1: ListTransactions request) throws (1: Problem problem)
     (http = "GET /v1/transactions", role = "operator"),
   /** What a transaction is waiting for, and why. */
   TransactionShown show_transaction(1: Transaction request) throws (1: Problem problem)
     (http = "GET /v1/transactions/{xid}", role = "operator"),
-  /** Sagas that run, then those that have ended lately, the latest first. */
+  /** Sagas that run, the oldest first, then those that have ended lately, the latest first. */
   SagasShown list_sagas(1: ListSagas request) throws (1: Problem problem)
     (http = "GET /v1/sagas", role = "operator"),
   /** How far a saga is, and what it waits for. */

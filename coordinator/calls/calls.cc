@@ -207,21 +207,30 @@ std::vector<Entry> all_calls() {
       VOW_CALL(rollbacks, rollback),
       VOW_CALL(outcomes, outcome),
 
+      VOW_CALL(show_status, [](Coordinator& at, const wire::AwaitStatus& request,
+                               Reply<wire::Status> reply) { at.status(request, std::move(reply)); }),
+      VOW_CALL(list_samples,
+               [](Coordinator& at, const wire::ListSamples& request) { return at.samples(request); }),
       VOW_CALL(list_transactions,
                [](Coordinator& at, const wire::ListTransactions& request) {
                  return listed(at, &wire::Transactions::transactions,
                                at.list({.state = request.state,
                                         .resource = request.resource,
-                                        .limit = static_cast<std::size_t>(request.limit)}));
+                                        .limit = static_cast<std::size_t>(request.limit),
+                                        .unfinished = request.unfinished,
+                                        .after = txn::parse_xid(request.after).value_or(txn::Xid())}));
                }),
       VOW_CALL(show_transaction,
                [](Coordinator& at, const wire::Transaction& request) { return show(at, request.xid); }),
       VOW_CALL(list_sagas,
                [](Coordinator& at, const wire::ListSagas& request) {
-                 return listed(at, &wire::SagasShown::sagas,
-                               at.sagas({.state = request.state,
-                                         .name = request.name,
-                                         .limit = static_cast<std::size_t>(request.limit)}));
+                 return listed(
+                     at, &wire::SagasShown::sagas,
+                     at.sagas({.state = request.state,
+                               .name = request.name,
+                               .limit = static_cast<std::size_t>(request.limit),
+                               .unfinished = request.unfinished,
+                               .after = sagas::parse_saga_id(request.after).value_or(sagas::SagaId())}));
                }),
       VOW_CALL(show_saga,
                [](Coordinator& at, const wire::Saga& request) { return show_saga(at, request.saga); }),

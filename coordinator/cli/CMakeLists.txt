@@ -5,7 +5,7 @@ vow_library(cli
   SOURCES
     # What reads CLI11's headers, and what reads those of databases, stands together: it is compiled together.
     auditing.cc checking.cc cluster.cc command_line.cc completion.cc database_flags.cc history.cc examining.cc
-    explaining.cc flags.cc listing_orphans.cc locks.cc orphans.cc participants.cc sagas.cc serving.cc transactions.cc
+    explaining.cc flags.cc listing_orphans.cc locks.cc orphans.cc participants.cc sagas.cc serving.cc status.cc transactions.cc
     database_mysql.cc database_postgres.cc database_sqlite.cc
     audit.cc checklist.cc client.cc complaint.cc config.cc config_file.cc config_keys.cc context.cc
     database_url.cc describe.cc describe_saga.cc explain.cc explanations.cc explanations_branches.cc

@@ -86,6 +86,7 @@ Exit run(std::vector<std::string> arguments, Context& context, const ServeFuncti
   add_locks(app, context);
   add_history(app, context);
   add_cluster(app, context);
+  add_status(app, context);
   add_participants(app, context);
   add_doctor(app, context);
   add_audit(app, context);

@@ -22,6 +22,7 @@ void add_sagas(CLI::App& app, Context& context);
 void add_locks(CLI::App& app, Context& context);
 void add_history(CLI::App& app, Context& context);
 void add_cluster(CLI::App& app, Context& context);
+void add_status(CLI::App& app, Context& context);
 void add_participants(CLI::App& app, Context& context);
 void add_check(CLI::App& app, Context& context);
 void add_doctor(CLI::App& app, Context& context);

@@ -16,4 +16,5 @@ vow_library(dispatch
     coordinator_loop.cc deadlocks.cc recent_transactions.cc leader.cc limits.cc lock_calls.cc lock_manager.cc
     looking.cc node_coordinator.cc operators.cc replica.cc
     saga_driver.cc saga_programs.cc saga_showing.cc showing.cc step_caller.cc transactions.cc transactions_turn.cc waiters.cc
+    findings.cc hot_rows.cc last_hour.cc monitor.cc
   DEPENDS delivery dispatch_words machine node)

@@ -87,6 +87,8 @@ class Coordinator {
   [[nodiscard]] virtual MemberAddresses leader() const = 0;
   [[nodiscard]] virtual std::map<NodeId, MemberAddresses> members() const = 0;
 
+  virtual void status(const wire::AwaitStatus& request, Done<wire::Status> done) = 0;
+  [[nodiscard]] virtual wire::Samples samples(const wire::ListSamples& request) const = 0;
   [[nodiscard]] virtual std::vector<Metric> metrics() const = 0;
   // What /readyz shows: the node is ready when all are ok.
   [[nodiscard]] virtual std::vector<Check> checks() const = 0;

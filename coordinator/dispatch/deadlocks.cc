@@ -56,6 +56,15 @@ class Arrows {
 
 }  // namespace
 
+void RecentDeadlocks::add(std::uint64_t at_ms, std::string victim, std::string held, std::string wanted) {
+  if (all.size() == count_max) all.pop_back();
+  wire::DeadlockShown& one = all.emplace_front();
+  one.at_ms = static_cast<std::int64_t>(at_ms);
+  one.victim = std::move(victim);
+  one.held = std::move(held);
+  one.wanted = std::move(wanted);
+}
+
 std::optional<std::vector<wire::Victim>> Deadlocks::report(txn::SessionNumber session,
                                                            std::vector<wire::Wait> waits,
                                                            std::uint64_t now_ms) {
@@ -84,6 +93,15 @@ std::optional<std::vector<wire::Victim>> Deadlocks::report(txn::SessionNumber se
   return victims;
 }
 
+std::vector<const wire::Wait*> Deadlocks::waits(std::uint64_t now_ms) const {
+  std::vector<const wire::Wait*> all;
+  for (const auto& [session, reported] : reported_) {
+    if (reported.at_ms + valid_ms <= now_ms) continue;
+    for (const wire::Wait& each : reported.waits) all.push_back(&each);
+  }
+  return all;
+}
+
 void Deadlocks::look(std::uint64_t now_ms) {
   std::map<std::pair<std::int64_t, std::string>, Waiting> by_age;
   for (const auto& [session, reported] : reported_) {
@@ -102,6 +120,7 @@ void Deadlocks::look(std::uint64_t now_ms) {
     const std::string& xid = age.second;
     std::vector<std::pair<std::string, std::string>> own;
     const std::string* older = nullptr;
+    std::size_t closing = 0;  // which of its own arrows closes the circle
     for (const std::string& from : one.works_in) {
       if (one.waits_in.contains(from)) continue;
       for (const std::string& to : one.waits_in) {
@@ -109,14 +128,20 @@ void Deadlocks::look(std::uint64_t now_ms) {
         --steps_left;
         if (arrows.has(from, to)) continue;  // another one draws it, and it closes no circle
         own.emplace_back(from, to);
-        if (older == nullptr) older = arrows.way(to, from, steps_left);
+        if (older == nullptr) {
+          older = arrows.way(to, from, steps_left);
+          closing = own.size() - 1;
+        }
       }
     }
     if (older == nullptr) {
       for (const auto& [from, to] : own) arrows.add(from, to, xid);
       continue;
     }
-    if (!victims_.contains(xid)) ++found_;
+    if (!victims_.contains(xid)) {
+      ++found_;
+      recent_.add(now_ms, xid, own[closing].first, own[closing].second);
+    }
     victims.emplace(xid, *older);
   }
   victims_ = std::move(victims);

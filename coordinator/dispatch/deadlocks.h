@@ -15,6 +15,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -25,6 +26,13 @@
 #include "thrift/gen/client/client_types.h"
 
 namespace vow::dispatch {
+
+// The deadlocks that were ended last, for people. Their times are those of the monotonic clock.
+struct RecentDeadlocks {
+  static constexpr std::size_t count_max = 20;
+  void add(std::uint64_t at_ms, std::string victim, std::string held, std::string wanted);
+  std::deque<wire::DeadlockShown> all;
+};
 
 class Deadlocks {
  public:
@@ -42,6 +50,9 @@ class Deadlocks {
                                                                 std::uint64_t now_ms);
 
   [[nodiscard]] std::uint64_t found() const { return found_; }
+  [[nodiscard]] const RecentDeadlocks& recent() const { return recent_; }
+  // All that wait now. They are valid until the next report.
+  [[nodiscard]] std::vector<const wire::Wait*> waits(std::uint64_t now_ms) const;
 
  private:
   struct Reported {
@@ -60,6 +71,7 @@ class Deadlocks {
   std::uint64_t look_at_ms_ = 0;
   std::map<std::string, std::string> victims_;  // to whom each one gives way
   std::uint64_t found_ = 0;
+  RecentDeadlocks recent_;
 };
 
 }  // namespace vow::dispatch

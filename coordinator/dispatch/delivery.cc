@@ -107,7 +107,7 @@ void Delivery::step_ended(Slot slot, const Report& report) {
     return assign(slot);
   }
   output_.steps.push_back(report);
-  resources_[record.resource].done += report.done ? 1 : 0;
+  if (report.done) resources_[record.resource].count_done(now_ms_ - record.since_ms);
   drop(slot);
 }
 
@@ -125,7 +125,7 @@ void Delivery::step_lost(Slot slot, const std::string& process) {
 void Delivery::confirm(Slot slot) {
   const Undelivered& record = table_[slot];
   output_.confirmed.push_back({record.xid, record.preparation(), record.action});
-  ++resources_[record.resource].done;
+  resources_[record.resource].count_done(now_ms_ - record.since_ms);
   drop(slot);
 }
 
@@ -149,6 +149,7 @@ void Delivery::count_failure(Undelivered& record, std::string error) {
   if (record.failures == 0) ++resources_[record.resource].failing;
   if (record.failures < 255) ++record.failures;
   error.resize(std::min(error.size(), options_.error_size_max));
+  resources_[record.resource].last_error = error;
   record.error = std::make_unique<std::string>(std::move(error));
 }
 

@@ -44,7 +44,13 @@ void Delivery::close(txn::SessionNumber number, std::uint64_t now_ms) {
 }
 
 void Delivery::remove(Session& session, bool lost) {
-  for (const ServedResource& served : session.serves) remove_instance(served);
+  for (const ServedResource& served : session.serves) {
+    if (Resource& resource = resources_[served.resource]; resource.instances.size() == 1) {
+      resource.lost_process = lost ? session.process : std::string();
+      resource.lost_at_ms = now_ms_;
+    }
+    remove_instance(served);
+  }
   step(session.serves.size());
   if (session.load.outstanding > 0)
     orphans_[session.number] = {session.in_flight, session.queue,
@@ -61,7 +67,9 @@ void Delivery::remove_instance(const ServedResource& served) {
   sessions_.find(last.session)->serves[last.nth].at = served.at;
   instances.pop_back();
   if (instances.empty()) --served_;
-  resources_.drop_if_unused(served.resource);
+  const bool is_missed =
+      !resources_[served.resource].lost_process.empty() && resources_.size() <= Resources::unused_max;
+  if (!is_missed) resources_.drop_if_unused(served.resource);
 }
 
 void Delivery::poll(const Poll& poll, PollToken token, std::uint64_t now_ms) {

@@ -1,5 +1,6 @@
 // What people may see of a delivery, and what must hold in it.
 #include <algorithm>
+#include <cmath>
 #include <map>
 #include <span>
 
@@ -88,6 +89,12 @@ std::vector<ResourceShown> Delivery::resources(std::uint64_t now_ms) const {
     one.failing = number(resource.failing);
     one.oldest_ms = number(now_ms - since_ms);
     one.done = number(resource.done);
+    one.confirms_in_ms = std::llround(resource.confirms_in_ms);
+    if (resource.failing > 0) one.last_error = resource.last_error;
+    if (oldest != nullptr && !is_of_saga(oldest->action)) one.oldest_xid = to_string(oldest->xid);
+    if (!resource.instances.empty() || resource.lost_process.empty()) return;
+    one.lost_process = resource.lost_process;
+    one.lost_for_ms = number(now_ms - resource.lost_at_ms);
   });
   std::sort(shown.begin(), shown.end(), [](const auto& a, const auto& b) { return a.resource < b.resource; });
   return shown;

@@ -41,7 +41,10 @@ class Leader {
          RecentTransactions& recent, LeaderContext::Propose propose, Random random);
 
   // --- time
-  void now(txn::Moment now) { context_.now(now); }
+  void now(txn::Moment now) {
+    context_.now(now);
+    transactions_.time_passed();
+  }
   void tick();
   [[nodiscard]] std::uint64_t clock_ms() const { return context_.clock_ms(); }
   // The clock is too far off the wall clock, so another node should lead.
@@ -61,6 +64,7 @@ class Leader {
   [[nodiscard]] SagaDriver& sagas() { return sagas_; }
   [[nodiscard]] const SagaDriver& sagas() const { return sagas_; }
   [[nodiscard]] LockManager& locks() { return locks_; }
+  [[nodiscard]] const LockManager& locks() const { return locks_; }
   [[nodiscard]] const Deadlocks& deadlocks() const { return deadlocks_; }
 
   // --- what became of proposals
@@ -78,6 +82,7 @@ class Leader {
   void end();
 
   [[nodiscard]] Term term() const { return context_.term; }
+  [[nodiscard]] std::uint32_t sessions_opened() const { return context_.sessions_opened(); }
   [[nodiscard]] const Delivery& delivery() const { return context_.delivery; }
   [[nodiscard]] const LeaderContext::Refusals& refusals() const { return context_.refusals(); }
   void count_refusal(std::string_view setting) { context_.count_refusal(setting); }

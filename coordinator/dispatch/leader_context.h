@@ -63,6 +63,7 @@ class LeaderContext {
 
   // --- sessions have numbers that are unique within the term
   [[nodiscard]] bool has_session_number_left() const { return last_session_ < txn::Xid::session_max; }
+  [[nodiscard]] std::uint32_t sessions_opened() const { return last_session_; }
   [[nodiscard]] txn::SessionNumber next_session() { return txn::SessionNumber(++last_session_); }
   // The session's number as delivery knows it; 0 if the session is of another term.
   [[nodiscard]] txn::SessionNumber here(txn::SessionNumber session) const {

@@ -54,7 +54,12 @@ void LockManager::tell(locks::Request request) {
 }
 
 void LockManager::applied(const locks::Record& record, const locks::Effect& effect) {
-  if (effect.kind == locks::Effect::Kind::deadlock) ++counters_.deadlocks;
+  if (effect.kind == locks::Effect::Kind::deadlock) {
+    ++counters_.deadlocks;
+    const auto& refused = std::get<locks::Acquire>(record);
+    deadlocks_.add(leader_.monotonic_ms(), all().find(refused.request.lease)->process, effect.cycle.back(),
+                   refused.name);
+  }
   if (effect.kind != locks::Effect::Kind::done) return;
   if (!effect.opened.is_zero()) leases_.opened(*all().find(effect.opened), leader_.monotonic_ms());
   if (const auto* const end = std::get_if<locks::EndLease>(&record)) leases_.ended(end->lease);

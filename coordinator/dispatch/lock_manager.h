@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "coordinator/dispatch/deadlocks.h"
 #include "coordinator/dispatch/leader_context.h"
 #include "coordinator/dispatch/transactions.h"
 #include "coordinator/lock/leases.h"
@@ -41,6 +42,7 @@ class LockManager {
     std::uint64_t expired = 0;  // leases that still had locks or requests
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
+  [[nodiscard]] const RecentDeadlocks& deadlocks() const { return deadlocks_; }
 
  private:
   struct Waiter {
@@ -63,6 +65,7 @@ class LockManager {
   std::set<locks::Request> releasing_;                      // their records are on their way
   std::size_t next_slot_ = 0;                               // each tick looks at some entries, from here on
   Counters counters_;
+  RecentDeadlocks deadlocks_;
 };
 
 // A holder or a waiter, for people.

@@ -1,6 +1,7 @@
 // What operators see of a coordinator.
 #include <algorithm>
 
+#include "coordinator/dispatch/monitor.h"
 #include "coordinator/dispatch/node_coordinator.h"
 #include "coordinator/dispatch/showing.h"
 
@@ -22,6 +23,35 @@ bool fits(std::string_view state, const Branches& branches, const TransactionFil
   return filter.resource.empty() ||
          std::any_of(branches.begin(), branches.end(),
                      [&](const txn::OpenBranch& branch) { return branch.resource == filter.resource; });
+}
+
+// The oldest of those that fit. Marks come last, since they have ended. Of a table that is too large to look through,
+// it has the oldest of a part.
+std::vector<txn::Xid> oldest(const txn::OpenTransactions& table, const TransactionFilter& filter) {
+  if (filter.unfinished && table.size() == table.count(txn::State::aborted)) return {};
+  std::vector<std::pair<bool, txn::Xid>> all;
+  const auto keep_oldest = [&] {
+    if (all.size() <= filter.limit) return;
+    std::nth_element(all.begin(), all.begin() + number(filter.limit), all.end());
+    all.resize(filter.limit);
+  };
+  std::size_t cost = 0;
+  for (std::size_t part = 0; part < table.parts() && cost < list_cost_max; ++part) {
+    table.for_each_in(part, [&](const txn::Xid& xid, const txn::Transaction& transaction) {
+      const bool has_ended = transaction.state == txn::State::aborted;
+      if (has_ended && filter.unfinished) return;
+      cost += 1 + (filter.resource.empty() ? 0 : transaction.branches.size());
+      if (xid > filter.after && fits(name(transaction.state), transaction.branches, filter))
+        all.emplace_back(has_ended, xid);
+    });
+    if (all.size() >= 4 * filter.limit) keep_oldest();
+  }
+  keep_oldest();
+  std::sort(all.begin(), all.end());
+  std::vector<txn::Xid> xids;
+  xids.reserve(all.size());
+  for (const auto& [has_ended, xid] : all) xids.push_back(xid);
+  return xids;
 }
 
 std::vector<ResourceShown> measured(std::vector<ResourceShown> resources) {
@@ -53,27 +83,23 @@ std::vector<TransactionShown> NodeCoordinator::list(const TransactionFilter& fil
   std::vector<TransactionShown> found;
   std::size_t cost = 0;
   const auto enough = [&] { return found.size() >= filter.limit || cost >= list_cost_max; };
-  const auto is_wanted = [&](std::string_view state, const auto& branches) {
-    const std::size_t looks = 1 + branches.size();
-    const bool wanted = fits(state, branches, filter);
-    cost += wanted ? looks * cost_of_showing : looks;
-    return wanted;
-  };
   if (leading_) {
-    for (std::size_t part = 0; part < leading_->transactions().open().parts() && !enough(); ++part) {
-      leading_->transactions().open().for_each_in(
-          part, [&](const txn::Xid& xid, const txn::Transaction& transaction) {
-            if (!enough() && is_wanted(name(transaction.state), transaction.branches))
-              found.push_back(show(xid).value());
-          });
+    for (const txn::Xid& xid : oldest(leading_->transactions().open(), filter)) {
+      if (enough()) break;
+      found.push_back(show(xid).value());
+      cost += (1 + found.back().branches.size()) * cost_of_showing;
     }
   }
+  if (filter.unfinished) return found;
   // Then what has ended, the latest first.
   for (std::size_t nth = 0; nth < recent_.size() && !enough(); ++nth) {
     const RecentTransactions::Ended& ended = recent_.latest(nth);
-    ++cost;
+    const std::size_t looks = 1 + ended.branches.size();
+    cost += looks;
     if (leading_ && leading_->transactions().open().find(ended.xid) != nullptr) continue;
-    if (is_wanted(name(ended.answer.verdict), ended.branches)) found.push_back(shown(ended));
+    if (!fits(name(ended.answer.verdict), ended.branches, filter)) continue;
+    found.push_back(shown(ended));
+    cost += looks * cost_of_showing;
   }
   return found;
 }
@@ -120,6 +146,14 @@ std::vector<SessionShown> NodeCoordinator::sessions() const {
 
 std::vector<ResourceShown> NodeCoordinator::resources() const {
   return leading_ ? leading_->delivery().resources(now_.monotonic_ms) : std::vector<ResourceShown>();
+}
+
+void NodeCoordinator::status(const wire::AwaitStatus& request, Done<wire::Status> done) {
+  monitor_->await(request, now_, std::move(done));
+}
+
+wire::Samples NodeCoordinator::samples(const wire::ListSamples& request) const {
+  return monitor_->last_hour().between(static_cast<std::uint64_t>(request.since_ms), now_.wall_ms);
 }
 
 std::vector<Metric> NodeCoordinator::metrics() const {

@@ -6,14 +6,20 @@
 
 #include "coordinator/base/check.h"
 #include "coordinator/base/plant.h"
+#include "coordinator/dispatch/monitor.h"
 #include "coordinator/txn/resolve.h"
 
 namespace vow::dispatch {
 
 NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& replica, Random random)
-    : options_(options), replica_(replica), random_(random), recent_(options.history_max) {
+    : options_(options),
+      replica_(replica),
+      random_(random),
+      recent_(options.history_max),
+      monitor_(std::make_unique<Monitor>(*this)) {
   replica_.on_applied([this](const Replica::Change& change) {
     if (leading_) leading_->applied(change.command, change.effect);
+    if (change.effect == machine::Effect::done) monitor_->applied(change.command);
     const std::uint64_t time_ms = machine().decisions().time_ms();
     History& history = *options_.leader.history;
     // A decision that does not count must not be shown. A forced rollback changes no decision, and happened.
@@ -28,6 +34,8 @@ NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& rep
   });
 }
 
+NodeCoordinator::~NodeCoordinator() = default;
+
 void NodeCoordinator::wake(txn::Moment now) {
   node_->now(now);
   now_ = {.monotonic_ms = now.monotonic_ms, .wall_ms = node_->wall_ms()};
@@ -37,6 +45,7 @@ void NodeCoordinator::wake(txn::Moment now) {
 void NodeCoordinator::tick() {
   node_->tick();
   look_at_disk();
+  monitor_->tick(now_);
   if (!leading_) return give_way();
   leading_->tick();
   for (const std::string& news : limit_watch_.look(leading_->limits(), now_.monotonic_ms)) warn_(news);

@@ -21,6 +21,8 @@
 
 namespace vow::dispatch {
 
+class Monitor;
+
 struct CoordinatorOptions {
   LeaderOptions leader;
   MemberAddresses own_addresses;
@@ -30,6 +32,7 @@ struct CoordinatorOptions {
 class NodeCoordinator final : public Coordinator {
  public:
   NodeCoordinator(const CoordinatorOptions& options, Replica& replica, Random random);
+  ~NodeCoordinator() override;
   // Sets the node that carries the replica. To be called before anything else.
   void attach(node::Node& node) { node_ = &node; }
 
@@ -92,6 +95,8 @@ class NodeCoordinator final : public Coordinator {
   bool is_leading() const override { return leading_ != nullptr; }
   MemberAddresses leader() const override;
   std::map<NodeId, MemberAddresses> members() const override { return replica_.machine().members(); }
+  void status(const wire::AwaitStatus& request, Done<wire::Status> done) override;
+  wire::Samples samples(const wire::ListSamples& request) const override;
   std::vector<Metric> metrics() const override;
   std::vector<Check> checks() const override;
 
@@ -148,6 +153,7 @@ class NodeCoordinator final : public Coordinator {
   RecentTransactions recent_;
   RecentSagas recent_sagas_;
   std::unique_ptr<Leader> leading_;
+  const std::unique_ptr<Monitor> monitor_;
   std::uint64_t leaderships_ = 0;  // how many there have been
   std::uint64_t handed_over_at_ms_ = 0;
   std::uint64_t followed_at_ms_ = 0;  // when this node was last seen not to lead

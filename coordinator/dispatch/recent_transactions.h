@@ -23,6 +23,7 @@ class RecentTransactions {
     // For people, if they were told.
     std::string name{};
     std::string why{};
+    txn::EventTime decided{};
   };
 
   explicit RecentTransactions(std::size_t ended_max) : ended_max_(ended_max) { ended_.reserve(ended_max); }

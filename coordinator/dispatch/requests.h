@@ -155,12 +155,16 @@ struct SagaFilter {
   std::string state;  // empty: all
   std::string name;   // empty: all
   std::size_t limit = 100;
+  bool unfinished = false;
+  sagas::SagaId after{};
 };
 
 struct TransactionFilter {
   std::string state;     // empty: all
   std::string resource;  // empty: all
   std::size_t limit = 100;
+  bool unfinished = false;
+  txn::Xid after{};
 };
 
 // One figure for operators' monitoring. A histogram has `buckets`: upper bounds and how many fell below each.

@@ -1,6 +1,7 @@
 // The resources of a delivery: who serves each, and what it has outstanding.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -21,6 +22,17 @@ struct Resource {
   AgeList all;        // its whole backlog, the oldest first
   std::size_t failing = 0;
   std::uint64_t done = 0;
+  // For people.
+  double confirms_in_ms = 0;  // a moving average
+  std::string last_error;
+  std::string lost_process;  // the last instance that left, if it fell silent
+  std::uint64_t lost_at_ms = 0;
+
+  void count_done(std::uint64_t took_ms) {
+    constexpr std::uint64_t latest = 16;
+    confirms_in_ms +=
+        (static_cast<double>(took_ms) - confirms_in_ms) / static_cast<double>(std::min(++done, latest));
+  }
 
   [[nodiscard]] bool is_unused() const { return instances.empty() && all.empty(); }
 };

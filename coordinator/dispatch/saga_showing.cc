@@ -47,6 +47,7 @@ std::string add_progress(wire::StepShown& shown, const sagas::SagaId& id, const 
                        progress.last_error, about(next_in_ms));
   }
   shown.state = undoes ? "undoing" : "at_work";
+  shown.attempted_ms = number(progress.begun_ms);
   const auto delivery = leading.delivery().for_branch(
       id.xid, preparation_of({.saga = id, .task = progress.task, .nth = progress.attempts}));
   const std::string& call = undoes ? *step.compensate : step.call;
@@ -128,11 +129,11 @@ std::vector<SagaShown> NodeCoordinator::sagas(const SagaFilter& filter) const {
     return all.size() < filter.limit && (filter.state.empty() || filter.state == name(saga.state())) &&
            (filter.name.empty() || filter.name == saga.definition().name);
   };
-  const sagas::Sagas& running = machine().sagas();
-  for (std::size_t slot = 0; slot < running.slots() && all.size() < filter.limit; ++slot) {
-    const auto* const one = running.at(slot);
-    if (one != nullptr && is_wanted(one->saga)) all.push_back(shown(one->id, one->saga, leading_.get()));
-  }
+  machine().sagas().for_each_after(filter.after, [&](const sagas::Sagas::Running& one) {
+    if (is_wanted(one.saga)) all.push_back(shown(one.id, one.saga, leading_.get()));
+    return all.size() < filter.limit;
+  });
+  if (filter.unfinished) return all;
   for (const auto& ended : recent_sagas_.all()) {
     if (is_wanted(ended.saga)) all.push_back(shown(ended));
   }

@@ -47,8 +47,11 @@ BranchShown begin(const txn::Preparation& preparation, std::string resource, std
   shown.standing = standing;
   return shown;
 }
-BranchShown begin(const txn::OpenBranch& branch) {
-  return begin(branch.preparation, branch.resource, name(branch.standing));
+BranchShown begin(const txn::Xid& xid, const txn::OpenBranch& branch) {
+  BranchShown shown = begin(branch.preparation, branch.resource, name(branch.standing));
+  shown.voted_ms = number(branch.voted.ms(xid));
+  shown.confirmed_ms = number(branch.confirmed.ms(xid));
+  return shown;
 }
 
 std::string seconds(std::int64_t ms) { return fmt::format("{:.1f} s", static_cast<double>(ms) / 1000.0); }
@@ -56,7 +59,10 @@ std::string seconds(std::int64_t ms) { return fmt::format("{:.1f} s", static_cas
 // What the first branch that holds the transaction up is waiting for.
 std::string wait_for_branch(const BranchShown& branch, std::string_view to_do, const Delivery& delivery) {
   const std::string who = fmt::format("branch {} of {} to {}", branch.branch, branch.resource, to_do);
-  if (!branch.last_error.empty()) {
+  if (!branch.last_error.empty() && branch.next_attempt_in_ms == 0 &&
+      delivery.instances_of(branch.resource) > 0)
+    return fmt::format("{}: the last attempt failed ({}); the next is under way", who, branch.last_error);
+  if (branch.next_attempt_in_ms > 0) {
     return fmt::format("{}: attempt {} failed ({}); the next is in {}", who, branch.attempts,
                        branch.last_error, seconds(branch.next_attempt_in_ms));
   }
@@ -104,7 +110,7 @@ std::string wait_of(const TransactionShown& shown, txn::State state, const Leade
 TransactionShown shown(const txn::Xid& xid, const txn::Transaction& transaction, const Leader& leading) {
   TransactionShown shown = begin(xid, name(transaction.state), transaction.reason);
   for (const txn::OpenBranch& branch : transaction.branches) {
-    BranchShown one = begin(branch);
+    BranchShown one = begin(xid, branch);
     if (const auto on_its_way = leading.delivery().for_branch(xid, branch.preparation)) {
       one.attempts = on_its_way->attempts;
       one.last_error = on_its_way->last_error;
@@ -112,21 +118,24 @@ TransactionShown shown(const txn::Xid& xid, const txn::Transaction& transaction,
     }
     shown.branches.push_back(std::move(one));
   }
+  shown.decided_ms = number(transaction.decided.ms(xid));
   shown.waiting_for = wait_of(shown, transaction.state, leading);
   return shown;
 }
 
 TransactionShown shown(const RecentTransactions::Ended& ended) {
   TransactionShown shown = begin(ended.xid, name(ended.answer.verdict), ended.answer.reason);
+  shown.decided_ms = number(ended.decided.ms(ended.xid));
   shown.ended_ms = number(ended.at_ms);
   shown.name = ended.name;
   shown.why = ended.why;
-  for (const txn::OpenBranch& branch : ended.branches) shown.branches.push_back(begin(branch));
+  for (const txn::OpenBranch& branch : ended.branches) shown.branches.push_back(begin(ended.xid, branch));
   return shown;
 }
 
 TransactionShown shown(const txn::Decision& decision, const txn::ResourceNames& resources) {
   TransactionShown shown = begin(decision.xid, name(txn::Verdict::committed), txn::Reason::none);
+  shown.decided_ms = number(decision.decided_ms);
   for (const txn::DecidedBranch& branch : decision.branches) {
     const char* const standing = branch.forced ? "forced" : decision.is_finished() ? "finished" : "prepared";
     shown.branches.push_back(begin(branch.preparation, resources.name(branch.resource), standing));
@@ -139,7 +148,7 @@ TransactionShown shown(const txn::Decision& decision, const txn::ResourceNames& 
 TransactionShown shown(const txn::Decide& decide, const std::string& name) {
   TransactionShown shown = begin(decide.xid, txn::name(txn::Verdict::committed), txn::Reason::none);
   shown.name = name;
-  shown.ended_ms = number(decide.stamp_ms);
+  shown.decided_ms = shown.ended_ms = number(decide.stamp_ms);
   for (const txn::NamedBranch& branch : decide.branches)
     shown.branches.push_back(begin(branch.preparation, branch.resource, "committed"));
   return shown;

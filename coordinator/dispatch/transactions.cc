@@ -20,6 +20,7 @@ Transactions::Transactions(const TransactionsOptions& options, LeaderContext& le
       table_(options.open, leader.term, leader.machine.decisions()),
       room_(options.saga_bytes_max),
       own_session_(leader.next_session()) {
+  time_passed();
   session_opened(own_session_);
 }
 

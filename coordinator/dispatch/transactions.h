@@ -54,6 +54,7 @@ class Transactions {
   // --- what happens
   // `told` is called when a transaction has ended either way, and so have all branches that this leader knows of.
   void on_finished(std::function<void(const txn::Xid&)> told) { on_finished_ = std::move(told); }
+  void time_passed() { table_.set_event_time(leader_.clock_ms()); }
   void session_opened(txn::SessionNumber session);
   void decided(const txn::Decide& decide);
   // Its decision was refused on record.

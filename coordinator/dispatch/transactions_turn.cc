@@ -61,6 +61,7 @@ void Transactions::settle(txn::Settled settled) {
   const bool is_rollback = settled.answer.verdict == txn::Verdict::rolled_back;
   RecentTransactions::Ended ended{settled.xid, settled.answer, leader_.clock_ms(),
                                   std::move(settled.branches)};
+  ended.decided = settled.decided;
   if (!told.empty()) {
     ended.name = std::move(told.mapped().name);
     ended.why = std::move(told.mapped().why);

@@ -1,7 +1,9 @@
+find_package(CURL REQUIRED)
 find_package(Poco REQUIRED COMPONENTS Foundation Net JSON Util)
 find_package(prometheus-cpp REQUIRED CONFIG)
 
 vow_library(http
   SOURCES connection.cc figures.cc health.cc message.cc reader.cc router.cc routes.cc server.cc calls.cc
-  DEPENDS calls network_server
-  LINKS Poco::Net Poco::Foundation prometheus-cpp::core)
+          console.cc sender.cc
+  DEPENDS calls console network_server
+  LINKS Poco::Net Poco::Foundation prometheus-cpp::core CURL::libcurl)

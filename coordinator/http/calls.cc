@@ -4,6 +4,7 @@
 #include "coordinator/base/text.h"
 #include "coordinator/calls/json.h"
 #include "coordinator/http/route.h"
+#include "coordinator/http/sender.h"
 #include "coordinator/json/json.h"
 
 namespace vow::http {
@@ -62,6 +63,80 @@ Response response_to(const calls::Call& call) {
   return response;
 }
 
+// A call that names another member in the header Vow-Member, by its id or as "leader", is passed on to it. So a browser
+// that reaches one node, through a tunnel or a container's port, can ask all of them.
+struct Relay {
+  // Called on the loop. False: this node is meant, or knows of no leader, and answers by itself.
+  static bool pass_on(const std::shared_ptr<Relay>& relay, const dispatch::Coordinator& from,
+                      const std::function<void()>& done) {
+    const NodeId to = relay->member == "leader" ? from.node().raft().leadership().leader
+                                                : NodeId(*parse_number(relay->member));
+    if (to.is_zero() || to == from.node().self()) return false;
+    const auto members = from.members();
+    const auto known = members.find(to);
+    const auto own = members.find(from.node().self());
+    if (known == members.end() || !is_plain_address(known->second.http) ||
+        (own != members.end() && own->second.http == known->second.http)) {
+      relay->response =
+          refuse(Code::not_ready, fmt::format("this node knows no HTTP address of node {}: each member needs "
+                                              "an http.advertise at which the others reach it",
+                                              to_string(to)));
+      done();
+      return true;
+    }
+    relay->request.url.insert(0, "http://" + known->second.http);
+    relay->sender->send(relay->request, [relay, done](Result<Sender::Received, std::string> received) {
+      relay->take(std::move(received));
+      done();
+    });
+    return true;
+  }
+  void take(Result<Sender::Received, std::string> received) {
+    if (!received) {
+      const bool only_reads = request.method == "GET";
+      response = refuse(only_reads ? Code::not_ready : Code::unknown,
+                        fmt::format("the member did not answer{}: {}",
+                                    only_reads ? "" : ", and may or may not have done it", received.error()));
+    } else if (received->body.empty()) {
+      response = refuse(Code::invalid,
+                        "the member's answer is too long to be passed on: ask for less, or ask it directly");
+    } else {
+      response.emplace();
+      response->status = received->status;
+      response->body = std::move(received->body);
+    }
+  }
+
+  Sender* sender = nullptr;
+  std::string member;
+  Sender::Outgoing request;
+  std::optional<Response> response{};
+};
+
+// Null: the request names no member. The error is a sentence.
+Result<std::shared_ptr<Relay>, std::string> relay_for(const RequestContext& context,
+                                                      std::chrono::milliseconds wait) {
+  const Request& request = context.request;
+  if (request.member.empty()) return std::shared_ptr<Relay>();
+  if (request.member != "leader" && parse_number(request.member).value_or(0) == 0)
+    return Failure{
+        fmt::format("Vow-Member: expected a node's id or \"leader\", got {}", quoted(request.member))};
+  if (context.route.call->method.role != "operator" || context.options.to_members == nullptr)
+    return Failure{
+        std::string("Vow-Member: only the calls of operators are passed on; ask that member directly")};
+  return std::make_shared<Relay>(
+      Relay{.sender = context.options.to_members,
+            .member = request.member,
+            .request = {.method = context.route.verb,
+                        .url = request.target,
+                        .headers = {{"content-type", "application/json"}},
+                        .body = request.body,
+                        .timeout = wait,
+                        .response_bytes_max = 8u << 20,
+                        // Those who only look leave room for those who act.
+                        .at_once_max = context.route.verb == "GET" ? 128u : 160u}});
+}
+
 }  // namespace
 
 Answer carry_out(const RequestContext& context) {
@@ -72,9 +147,13 @@ Answer carry_out(const RequestContext& context) {
   // Once the call is posted, it belongs to the loop. So what is needed from it is read before.
   const std::string act = call->act();
   const std::chrono::milliseconds wait = patience(context, *call);
-  const bool is_taken = context.loop.post([call, done = context.done](dispatch::Coordinator& coordinator) {
-    call->carry_out(coordinator, done);
-  });
+  const auto named = relay_for(context, wait);
+  if (!named) return refuse(Code::invalid, named.error());
+  const std::shared_ptr<Relay>& relay = *named;
+  const bool is_taken =
+      context.loop.post([call, relay, done = context.done](dispatch::Coordinator& coordinator) {
+        if (!relay || !Relay::pass_on(relay, coordinator, done)) call->carry_out(coordinator, done);
+      });
   if (!is_taken) {
     return refuse(Code::overloaded,
                   "too many requests wait for this node; this one was not carried out: try again later");
@@ -84,7 +163,8 @@ Answer carry_out(const RequestContext& context) {
   };
   return DeferredResponse{.patience = wait,
                           .answer =
-                              [call, note] {
+                              [call, relay, note] {
+                                if (relay && relay->response) return *std::move(relay->response);
                                 note(came_to(*call));
                                 return response_to(*call);
                               },

@@ -1,6 +1,5 @@
 // What monitoring asks for, in plain text.
 #include <algorithm>
-#include <memory>
 #include <optional>
 
 #include <fmt/format.h>
@@ -15,35 +14,15 @@ using dispatch::Check;
 using dispatch::Coordinator;
 using dispatch::Metric;
 
-// A loop that takes longer to answer is not healthy.
-constexpr std::chrono::milliseconds loop_patience{1000};
-
 Response silent_loop() {
   return plain(503, fmt::format("the node's loop did not answer within {} ms\n", loop_patience.count()));
-}
-
-// Calls `look(coordinator)` on the loop. `show` makes the response from its result; `unseen` makes it if the
-// loop does not answer.
-template <class Look, class Show>
-Answer look_at(const RequestContext& context, Look look, Show show,
-               std::function<Response()> unseen = silent_loop) {
-  using Seen = decltype(look(std::declval<const Coordinator&>()));
-  const auto seen = std::make_shared<Seen>();
-  const bool is_taken = context.loop.post([seen, look, done = context.done](const Coordinator& coordinator) {
-    *seen = look(coordinator);
-    done();
-  });
-  if (!is_taken) return unseen();
-  return DeferredResponse{.patience = loop_patience,
-                          .answer = [seen, show] { return show(*seen); },
-                          .otherwise = [unseen](NoAnswer) { return unseen(); }};
 }
 
 }  // namespace
 
 Answer livez(const RequestContext& context) {
   return look_at(
-      context, [](const Coordinator&) { return true; }, [](bool) { return plain(200, "ok\n"); });
+      context, [](const Coordinator&) { return true; }, [](bool) { return plain(200, "ok\n"); }, silent_loop);
 }
 
 Answer readyz(const RequestContext& context) {
@@ -61,7 +40,8 @@ Answer readyz(const RequestContext& context) {
             text += fmt::format("[{}] {}: {}\n", check.ok ? "ok" : "not ok", check.name, check.detail);
         }
         return plain(is_ready ? 200 : 503, text + (is_ready ? "ready\n" : "not ready\n"));
-      });
+      },
+      silent_loop);
 }
 
 Answer metrics(const RequestContext& context) {

@@ -1,7 +1,9 @@
 #include "coordinator/http/message.h"
 
+#include <algorithm>
 #include <sstream>
 
+#include <Poco/Ascii.h>
 #include <Poco/Exception.h>
 #include <Poco/Net/HTTPResponse.h>
 #include <Poco/Timestamp.h>
@@ -70,6 +72,7 @@ std::string to_text(const Response& response, const std::string& version, bool s
   head.setKeepAlive(stays);
   head.set("Cache-Control", "no-store");
   head.set("X-Content-Type-Options", "nosniff");
+  if (!response.policy.empty()) head.set("Content-Security-Policy", response.policy);
   if (!response.allow.empty()) head.set("Allow", response.allow);
   if (response.retry_after_s > 0) head.set("Retry-After", std::to_string(response.retry_after_s));
   std::ostringstream out;
@@ -93,6 +96,12 @@ Response refuse(dispatch::Problem::Code code, std::string why, int status) {
   problem.code = static_cast<wire::ProblemCode::type>(code);
   problem.why = std::move(why);
   return refuse(problem, status);
+}
+
+bool is_plain_address(std::string_view address) {
+  return !address.empty() && std::all_of(address.begin(), address.end(), [](char c) {
+    return Poco::Ascii::isAlphaNumeric(c) || std::string_view(".-_:[]").find(c) != std::string_view::npos;
+  });
 }
 
 Result<Target, std::string> parse_target(std::string_view target) {

@@ -18,6 +18,7 @@ struct Request {
   std::string target;  // the path with its query, as sent
   std::string host;    // headers of these names
   std::string origin;
+  std::string member{};  // Vow-Member
   std::string body;
 };
 
@@ -27,6 +28,7 @@ struct Response {
   std::string body;
   std::string allow;                // of 405: which methods there are
   std::uint32_t retry_after_s = 0;  // 0: not said
+  std::string policy{};             // of a page: its Content-Security-Policy
 };
 
 [[nodiscard]] Response plain(int status, std::string text);
@@ -36,6 +38,9 @@ struct Response {
 // The status is the one that belongs to the problem's code, unless `status` gives a special one of HTTP's.
 [[nodiscard]] Response refuse(const wire::Problem& problem, int status = 0);
 [[nodiscard]] Response refuse(dispatch::Problem::Code code, std::string why, int status = 0);
+
+// Whether it is a host with its port and nothing else, so that it can stand in a URL or a header as it is.
+[[nodiscard]] bool is_plain_address(std::string_view address);
 
 // A target's path, cut at each '/' and decoded, and its query.
 struct Target {

@@ -139,6 +139,7 @@ std::optional<Incoming> RequestReader::read_head() {
                            .target = head.getURI(),
                            .host = head.get("Host", ""),
                            .origin = head.get("Origin", ""),
+                           .member = head.get("Vow-Member", ""),
                            .body = {}},
                .version = head.getVersion(),
                .length = {},

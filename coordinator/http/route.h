@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -58,10 +59,33 @@ struct Found {
 };
 [[nodiscard]] Found find_route(std::string_view verb, const std::vector<std::string>& segments);
 
+// A loop that takes longer to answer is not healthy.
+inline constexpr std::chrono::milliseconds loop_patience{1000};
+
+// Calls `look(coordinator)` on the loop. `show` makes the response from its result; `unseen` makes it if the
+// loop does not answer.
+template <class Look, class Show>
+Answer look_at(const RequestContext& context, Look look, Show show, std::function<Response()> unseen) {
+  using Seen = decltype(look(std::declval<const dispatch::Coordinator&>()));
+  const auto seen = std::make_shared<Seen>();
+  const bool is_taken =
+      context.loop.post([seen, look, done = context.done](const dispatch::Coordinator& coordinator) {
+        *seen = look(coordinator);
+        done();
+      });
+  if (!is_taken) return unseen();
+  return DeferredResponse{.patience = loop_patience,
+                          .answer = [seen, show] { return show(*seen); },
+                          .otherwise = [unseen](NoAnswer) { return unseen(); }};
+}
+
 // health.cc
 Answer livez(const RequestContext& context);
 Answer readyz(const RequestContext& context);
 Answer metrics(const RequestContext& context);
+// console.cc
+Answer console_page(const RequestContext& context);
+Answer console_file(const RequestContext& context);
 // calls.cc: any call of the interface.
 Answer carry_out(const RequestContext& context);
 

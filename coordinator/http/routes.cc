@@ -17,10 +17,9 @@ Answer openapi(const RequestContext&) {
 
 const std::vector<Route>& routes() {
   static const std::vector<Route> all = [] {
-    std::vector<Route> made{{"GET", "/livez", livez},
-                            {"GET", "/readyz", readyz},
-                            {"GET", "/metrics", metrics},
-                            {"GET", "/v1/openapi.json", openapi}};
+    std::vector<Route> made{{"GET", "/", console_page},   {"GET", "/console/{file}", console_file},
+                            {"GET", "/livez", livez},     {"GET", "/readyz", readyz},
+                            {"GET", "/metrics", metrics}, {"GET", "/v1/openapi.json", openapi}};
     for (const calls::Method& method : calls::Contract::of_clients().methods()) {
       if (!method.verb.empty())
         made.push_back({method.verb, method.path, carry_out, calls::find_call(method.name)});

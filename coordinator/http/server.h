@@ -21,6 +21,8 @@
 
 namespace vow::http {
 
+class Sender;
+
 struct Options {
   std::string address = "127.0.0.1";
   std::uint16_t port = 7480;  // 0: any that is free
@@ -36,6 +38,8 @@ struct Options {
   std::uint32_t idle_ms_max = 30'000;   // between requests
   std::uint32_t act_ms_max = 15'000;    // for an operator's act to take effect
   std::uint32_t answer_ms_max = 5'000;  // for the loop to answer, beyond what the request asks to wait
+  // Passes operators' calls on to the member that they name. Null: they are refused. It outlives the loop's thread.
+  Sender* to_members = nullptr;
   // Called on the server's thread with each act of an operator and its result, for the log.
   std::function<void(const std::string&)> on_operator_act = [](const std::string&) {};
   // Called now and then while connections are refused.

@@ -226,7 +226,7 @@ std::vector<Attempts::Progress> Attempts::progress_of(const SagaId& saga) const 
   for (const auto& [task, trial] : at->second.trials) {
     const bool waits = trial.phase == Phase::planned;
     all.push_back({task, trial.nth, trial.errors, trial.last_error,
-                   waits ? std::optional(trial.due_ms) : std::nullopt});
+                   waits ? std::optional(trial.due_ms) : std::nullopt, waits ? 0 : trial.due_ms});
   }
   return all;
 }
@@ -250,8 +250,12 @@ std::vector<Attempts::AtWork> Attempts::at_work(const SagaId& id) const {
 Attempts::Failing Attempts::failing() const {
   Failing count;
   for (const auto& [id, running] : running_) {
-    for (const auto& [task, trial] : running.trials)
+    std::uint32_t most = 0;
+    for (const auto& [task, trial] : running.trials) {
       if (trial.errors > 0) ++(task.compensates ? count.compensations : count.steps);
+      most = std::max(most, trial.errors);
+    }
+    if (most >= several_errors && count.again.size() < named_max) count.again.push_back(id);
   }
   return count;
 }

@@ -105,12 +105,16 @@ class Attempts {
     std::uint32_t errors = 0;
     std::string last_error;
     std::optional<std::uint64_t> next_ms;  // none: it is at work, or done
+    std::uint64_t begun_ms = 0;            // then: when that attempt began
   };
   [[nodiscard]] std::vector<Progress> progress_of(const SagaId& saga) const;
+  static constexpr std::uint32_t several_errors = 3;
+  static constexpr std::size_t named_max = 1'000;
   // How many have failed at their last attempt. Looks at all that run.
   struct Failing {
     std::size_t steps = 0;
     std::size_t compensations = 0;
+    std::vector<SagaId> again;  // the oldest sagas with a step that has failed several times in a row
   };
   [[nodiscard]] Failing failing() const;
 

@@ -39,6 +39,11 @@ class Sagas {
   // For walking through all of them a few at a time, while they change. Slots go from 0 up to slots().
   [[nodiscard]] std::size_t slots() const { return all_.slots(); }
   [[nodiscard]] const Running* at(std::size_t slot) const { return all_.at(slot); }
+  // Those that began after that one, the oldest first, until `each` returns false.
+  template <class Each>
+  void for_each_after(const SagaId& saga, Each each) const {
+    for (auto next = slots_.upper_bound(saga); next != slots_.end() && each(*at(next->second));) ++next;
+  }
 
   // For snapshots. A page has few, since it is copied when one of them changes while a snapshot is written.
   using Kept = Pages<Running, 8>;

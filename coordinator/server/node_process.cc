@@ -75,6 +75,7 @@ struct NodeProcess::Parts {
   std::unique_ptr<dispatch::NodeCoordinator> coordinator;
   std::unique_ptr<dispatch::CoordinatorLoop> loop;
   std::unique_ptr<StepRequests> step_requests;
+  std::unique_ptr<http::Sender> to_members;
   std::unique_ptr<history::Keeper> history;
   std::unique_ptr<node::DiskThread> disk;
   std::unique_ptr<peers::PeerLinks> links;
@@ -272,6 +273,8 @@ NodeProcess::Parts::Failed NodeProcess::Parts::open_doors() {
     return metrics_of_connections(client_server->figures(), peer_server->figures());
   };
   http_options.on_operator_act = say(LogLevel::info);
+  to_members = std::make_unique<http::Sender>(http::Sender::Options{.thread = "vow-relay"}, *loop);
+  http_options.to_members = to_members.get();
   http_server = std::make_unique<http::Server>(http_options, *loop);
   const auto http_port = http_server->start();
   if (!http_port) return http_port.error();

@@ -56,6 +56,7 @@ void print_welcome(const NodeProcess& node) {
              "vow is ready: one node for development, which keeps everything in ./.vow-dev\n"
              "  clients  {0}\n"
              "  HTTP     {1}\n"
+             "  console  http://{1}/\n"
              "Try, in another terminal:\n"
              "  vow cluster status --at {1}\n"
              "  curl -s -X POST http://{1}/v1/transactions -d '{{\"timeout_s\": 60}}'\n"

@@ -5,14 +5,13 @@
 #pragma once
 
 #include <chrono>
-#include <cstddef>
 #include <functional>
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "coordinator/dispatch/coordinator.h"
 #include "coordinator/dispatch/step_caller.h"
+#include "coordinator/http/sender.h"
 
 namespace vow::server {
 
@@ -25,13 +24,13 @@ class StepRequests final : public dispatch::StepCaller {
 
   // Answers on `loop`.
   StepRequests(Options options, dispatch::Loop& loop);
-  // Requests under way are given up, and never answered.
-  ~StepRequests() override;
   void call(dispatch::StepRequest request, std::function<void(sagas::Answer)> done) override;
 
  private:
-  class Worker;
-  const std::unique_ptr<Worker> worker_;
+  [[nodiscard]] std::string refusal(const std::string& host, const std::string& with_port) const;
+
+  const Options options_;
+  http::Sender sender_;
 };
 
 }  // namespace vow::server

@@ -78,7 +78,7 @@ Answer OpenTransactions::decide(const Xid& xid, Transaction& transaction, std::u
   if (decide.branches.empty() && !transaction.is_of_saga) {
     transaction.reason = Reason::only_read;
     move(xid, transaction, State::aborted);
-    settle(xid, {Verdict::nothing_to_commit}, transaction.branches);
+    settle(xid, transaction, {Verdict::nothing_to_commit}, transaction.branches);
     return {Verdict::nothing_to_commit};
   }
   move(xid, transaction, State::deciding);
@@ -100,10 +100,11 @@ void OpenTransactions::decided(const Xid& xid) {
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "a decision on {} was applied that this leader did not propose", to_string(xid));
   move(xid, *transaction, State::committing);
+  transaction->decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction->branches) {
     if (branch.standing == Standing::prepared) instruct(Action::commit, xid, branch);
   }
-  settle(xid, {Verdict::committed, Reason::none, transaction->unfinished()});
+  settle(xid, *transaction, {Verdict::committed, Reason::none, transaction->unfinished()});
   if (transaction->unfinished() == 0) finish_if_done(xid, *transaction);
 }
 
@@ -117,6 +118,7 @@ void OpenTransactions::refused(const Xid& xid) {
 void OpenTransactions::resume(const Decision& decision) {
   if (decision.is_finished() || table_.find(decision.xid) != nullptr) return;
   Transaction& transaction = add(decision.xid, State::committing);
+  transaction.decided = {decision.xid, decision.decided_ms};
   for (const DecidedBranch& branch : decision.branches) {
     transaction.branches.push_back({.preparation = branch.preparation,
                                     .resource = decisions_.resources().name(branch.resource),
@@ -160,6 +162,7 @@ Answer OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason 
                 VOW_PLANTED(aborts_deciding_by_rollback),
             "{} was to be aborted while {}", to_string(xid), name(transaction.state));
   transaction.reason = reason;
+  transaction.decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction.branches) {
     if (branch.holds_work()) instruct(Action::rollback, xid, branch);
   }
@@ -167,7 +170,8 @@ Answer OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason 
   move(xid, transaction, unfinished == 0 ? State::aborted : State::aborting);
   const Answer answer{Verdict::rolled_back, reason, unfinished};
   // A mark needs no branches.
-  settle(xid, answer, unfinished == 0 ? std::optional(std::move(transaction.branches)) : std::nullopt);
+  settle(xid, transaction, answer,
+         unfinished == 0 ? std::optional(std::move(transaction.branches)) : std::nullopt);
   return answer;
 }
 
@@ -180,6 +184,7 @@ void OpenTransactions::confirm(const Xid& xid, const Preparation& preparation, A
   for (OpenBranch& branch : transaction->branches) {
     if (branch.preparation != preparation || !branch.holds_work()) continue;
     branch.standing = Standing::finished;
+    branch.confirmed = {xid, event_ms_};
     return finish_if_done(xid, *transaction);
   }
 }
@@ -199,11 +204,11 @@ void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) 
   if (transaction.unfinished() > 0 && !VOW_PLANTED(decision_forgotten_with_branch_open)) return;
   if (transaction.state == State::committing) {
     output_.finished.push_back(xid);
-    settle(xid, {Verdict::committed}, std::move(transaction.branches));
+    settle(xid, transaction, {Verdict::committed}, std::move(transaction.branches));
     return erase(xid, transaction);
   }
   move(xid, transaction, State::aborted);
-  settle(xid, {Verdict::rolled_back, transaction.reason}, std::move(transaction.branches));
+  settle(xid, transaction, {Verdict::rolled_back, transaction.reason}, std::move(transaction.branches));
   // If the deadline has passed already, tick() will not come by again to drop the mark.
   if (xid.deadline_ms() / due_step_ms + 1 <= due_through_) erase(xid, transaction);
 }
@@ -234,11 +239,11 @@ void OpenTransactions::instruct(Action action, const Xid& xid, const OpenBranch&
   output_.instruct.push_back({action, xid, branch.preparation, branch.resource, branch.session});
 }
 
-void OpenTransactions::settle(const Xid& xid, const Answer& answer,
+void OpenTransactions::settle(const Xid& xid, const Transaction& transaction, const Answer& answer,
                               std::optional<std::vector<OpenBranch>> finished) {
   const bool is_finished = finished.has_value();
-  output_.settled.push_back(
-      {xid, answer, is_finished, std::move(finished).value_or(std::vector<OpenBranch>())});
+  output_.settled.push_back({xid, answer, is_finished,
+                             std::move(finished).value_or(std::vector<OpenBranch>()), transaction.decided});
 }
 
 void OpenTransactions::move(const Xid& xid, Transaction& transaction, State to) {

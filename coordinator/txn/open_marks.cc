@@ -33,13 +33,13 @@ Answer OpenTransactions::mark(const Xid& xid, Reason reason, std::uint64_t now_m
     if (xid.begin_ms > now_ms) return {Verdict::unknown};
     std::uint64_t& through_ms = ended_through_ms_[xid.session];
     if (!VOW_PLANTED(marks_evicted)) through_ms = std::max(through_ms, xid.begin_ms);
-    settle(xid, answer, std::vector<OpenBranch>());
+    settle(xid, Transaction(), answer, std::vector<OpenBranch>());
     return answer;
   }
   Transaction& transaction = add(xid, State::aborted);
   transaction.reason = reason;
   if (VOW_PLANTED(drops_marks_early)) due_[0].push_back(xid);
-  settle(xid, answer, transaction.branches);
+  settle(xid, transaction, answer, transaction.branches);
   return answer;
 }
 
@@ -96,7 +96,7 @@ void OpenTransactions::look_round(std::uint64_t now_ms, const IsReachable& is_re
       continue;
     }
     const Answer answer{Verdict::rolled_back, transaction.reason, transaction.unfinished()};
-    settle(xid, answer, std::move(transaction.branches));
+    settle(xid, transaction, answer, std::move(transaction.branches));
     erase(xid, transaction);
   }
 }

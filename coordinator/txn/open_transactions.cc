@@ -75,12 +75,13 @@ Answer OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
   return {Verdict::taken};
 }
 
-void OpenTransactions::vote_first(const Vote& vote, Transaction& transaction) {
+void OpenTransactions::vote_first(const Vote& vote, Transaction& transaction) const {
   transaction.branches.push_back({.preparation = vote.preparation,
                                   .resource = vote.resource,
                                   .session = vote.session,
                                   .enlistment = 0,
-                                  .standing = standing_after(vote.ballot)});
+                                  .standing = standing_after(vote.ballot),
+                                  .voted = {vote.xid, event_ms_}});
 }
 
 Answer OpenTransactions::vote_again(const Vote& vote, Transaction& transaction, OpenBranch& branch,
@@ -95,6 +96,7 @@ Answer OpenTransactions::vote_again(const Vote& vote, Transaction& transaction, 
   branch.preparation = vote.preparation;
   branch.session = vote.session;
   branch.standing = standing_after(vote.ballot);
+  branch.voted = {vote.xid, event_ms_};
   if (vote.ballot == Ballot::refused) return abort(vote.xid, transaction, Reason::vote_refused);
   const bool complete = !transaction.awaits_votes();
   if (transaction.state == State::preparing && complete) {

@@ -35,6 +35,7 @@
 // table with transactions that it rolls back, and nobody is refused for want of room for marks.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <functional>
@@ -109,6 +110,23 @@ struct OpenOptions {
   std::uint64_t unserved_ms_max = 60'000;
 };
 
+// When something happened to a transaction, for people. It counts from the transaction's beginning, to be small.
+class EventTime {
+ public:
+  EventTime() = default;
+  EventTime(const Xid& of, std::uint64_t now_ms)
+      : after_ms_(static_cast<std::uint32_t>(
+            std::min<std::uint64_t>(now_ms - std::min(now_ms, of.begin_ms), unknown))) {}
+  // 0: it is not known.
+  [[nodiscard]] std::uint64_t ms(const Xid& of) const {
+    return after_ms_ == unknown ? 0 : of.begin_ms + after_ms_;
+  }
+
+ private:
+  static constexpr std::uint32_t unknown = ~std::uint32_t{0};
+  std::uint32_t after_ms_ = unknown;
+};
+
 struct OpenBranch {
   enum class Standing : std::uint8_t {
     enlisted,   // several calls share it; its vote is still to come
@@ -123,6 +141,8 @@ struct OpenBranch {
   SessionNumber session;
   std::uint64_t enlistment = 0;
   Standing standing = Standing::prepared;
+  EventTime voted{};
+  EventTime confirmed{};
 
   [[nodiscard]] bool awaits_vote() const {
     return standing == Standing::enlisted || standing == Standing::preparing;
@@ -137,18 +157,21 @@ struct Settled {
   Answer answer;
   bool finished = false;                  // no branch is left that will confirm
   std::vector<OpenBranch> branches = {};  // if finished: its branches
+  EventTime decided{};
 };
 
 struct Transaction {
   State state = State::open;
   Reason reason = Reason::none;  // aborting, aborted: why
   bool is_of_saga = false;  // begins sagas, or is a step of one: it needs a decision, even without a branch
+  EventTime decided{};
   std::vector<OpenBranch> branches;
 
   void clear() {
     state = State::open;
     reason = Reason::none;
     is_of_saga = false;
+    decided = {};
     branches.clear();
   }
   // How many branches have not confirmed the outcome yet. Before there is one, how many will have to.
@@ -161,6 +184,9 @@ class OpenTransactions {
  public:
   OpenTransactions(const OpenOptions& options, Term own_term, const Decisions& decisions)
       : options_(options), own_term_(own_term), decisions_(decisions) {}
+
+  // The time of the events that follow. It is shown to people, and decides nothing.
+  void set_event_time(std::uint64_t now_ms) { event_ms_ = now_ms; }
 
   // These calls answer at once. commit() answers `pending` while the decision is on its way, and a Settled
   // then reports the outcome. `now_ms` is the time of the term clock.
@@ -258,19 +284,21 @@ class OpenTransactions {
                             const IsReachable& is_reachable) const;
   Answer mark(const Xid& xid, Reason reason, std::uint64_t now_ms);
   Answer vote_again(const Vote& vote, Transaction& transaction, OpenBranch& branch, std::uint64_t now_ms);
-  static void vote_first(const Vote& vote, Transaction& transaction);
+  void vote_first(const Vote& vote, Transaction& transaction) const;
   // How a transaction ends.
   Answer abort(const Xid& xid, Transaction& transaction, Reason reason);
   Answer decide(const Xid& xid, Transaction& transaction, std::uint64_t now_ms);
   void prepare(const Xid& xid, Transaction& transaction);
   void instruct(Action action, const Xid& xid, const OpenBranch& branch);
   void finish_if_done(const Xid& xid, Transaction& transaction);
-  void settle(const Xid& xid, const Answer& answer, std::optional<std::vector<OpenBranch>> finished = {});
+  void settle(const Xid& xid, const Transaction& transaction, const Answer& answer,
+              std::optional<std::vector<OpenBranch>> finished = {});
 
   OpenOptions options_;
   Term own_term_;
   const Decisions& decisions_;
   std::uint32_t last_session_ = 0;
+  std::uint64_t event_ms_ = 0;
   SlotMap<Xid, Transaction> table_;
   std::array<std::size_t, 6> counts_{};
   std::size_t branches_ending_ = 0;  // of all transactions that are being prepared or decided

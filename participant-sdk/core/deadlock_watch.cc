@@ -27,6 +27,7 @@ constexpr auto watch_after_a_failure = 5'000ms;
 constexpr auto watch_after_no_answer = 500ms;
 // As in thrift/client.thrift.
 constexpr std::size_t told_waits_max = 1'000;
+constexpr std::size_t told_row_max = 200;
 
 struct WatchAnswers {
   std::mutex mutex;  // guards what follows
@@ -180,6 +181,7 @@ bool DeadlockWatch::tell(const Waits& all) {
     one.works_in.assign(once.begin(), once.end());
     if (one.works_in.size() > resources_max) one.works_in.resize(resources_max);
     one.waits_in = where.second;
+    one.__set_row(work->row().substr(0, told_row_max));
   }
   const auto found = connection->client().find_deadlocks(request, find_timeout);
   if (!found) {

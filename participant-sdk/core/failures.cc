@@ -178,13 +178,17 @@ rolled_back transient(const std::string& xid, const std::string& name, const std
 namespace {
 
 std::string named(const std::string& resource, const row_request& about) {
-  std::string key;
-  for (const auto& [column, held] : about.key)
-    key += fmt::format("{}{} = {}", key.empty() ? "" : ", ", column, held.text());
-  return fmt::format("the row of {} with {} in {}", about.table, key, resource);
+  return fmt::format("{} in {}", row_named(about), resource);
 }
 
 }  // namespace
+
+std::string row_named(const row_request& about) {
+  std::string key;
+  for (const auto& [column, held] : about.key)
+    key += fmt::format("{}{} = {}", key.empty() ? "" : ", ", column, held.text());
+  return fmt::format("the row of {} with {}", about.table, key);
+}
 
 misuse no_rows(const row_request& about) {
   return misuse(

@@ -36,6 +36,7 @@ namespace vow::sdk {
 [[nodiscard]] error shared_in_use(const std::string& xid, const std::string& resource);
 
 // --- of rows
+[[nodiscard]] std::string row_named(const row_request& about);
 [[nodiscard]] misuse no_rows(const row_request& about);
 [[nodiscard]] misuse row_without_key(const std::string& xid, const std::string& table);
 [[nodiscard]] conflict row_changed(const std::string& xid, const std::string& resource,

@@ -50,6 +50,11 @@ class WatchedWork {
     const std::lock_guard lock(mutex_);
     entering_.clear();
   }
+  // The row that it asks its database for now, for people; empty: none.
+  void asks_for(std::string row) {
+    const std::lock_guard lock(mutex_);
+    row_ = std::move(row);
+  }
   // Ends the wait before has_entered().
   [[nodiscard]] std::stop_token gives_way() const { return stop_.get_token(); }
   // From now on nobody interrupts it. Returns whom it has to give way to; empty: nobody.
@@ -75,6 +80,10 @@ class WatchedWork {
     const std::lock_guard lock(mutex_);
     const bool is_long = std::chrono::steady_clock::now() - entering_since_ >= at_least;
     return is_long && !is_over_ ? entering_ : std::string();
+  }
+  [[nodiscard]] std::string row() const {
+    const std::lock_guard lock(mutex_);
+    return row_;
   }
   // Where it has work, here and elsewhere.
   [[nodiscard]] std::vector<std::string> works_in() const {
@@ -107,6 +116,7 @@ class WatchedWork {
   std::vector<std::string> works_in_;
   std::vector<Session> sessions_;
   std::string entering_;
+  std::string row_;
   Instant entering_since_;
   std::string gives_way_to_;
   bool is_over_ = false;

@@ -35,7 +35,7 @@ std::string Cluster::joined(std::size_t from) const {
 
 std::optional<std::size_t> Cluster::leader_now() const {
   for (std::size_t i = 0; i < size; ++i) {
-    const auto said = http::get(ports_[2 * size + i], "/v1/cluster");
+    const auto said = http::get(http_port(i), "/v1/cluster");
     if (said.status == 200 && said.json().optValue("leading", false)) return i;
   }
   return std::nullopt;
@@ -53,7 +53,7 @@ std::size_t Cluster::leader() const {
 std::size_t Cluster::unfinished() const {
   std::size_t count = 0;
   for (const char* state : {"open", "preparing", "deciding", "committing", "aborting"}) {
-    const auto said = http::get(ports_[2 * size + leader()], std::string("/v1/transactions?state=") + state);
+    const auto said = http::get(http_port(leader()), std::string("/v1/transactions?state=") + state);
     const auto all = said.json().getArray("transactions");
     if (all) count += all->size();
   }

@@ -21,6 +21,7 @@ class Cluster {
 
   void start(std::size_t nth) { nodes_[nth]->start(); }
   void kill(std::size_t nth) { nodes_[nth]->kill(); }
+  [[nodiscard]] bool is_running(std::size_t nth) { return nodes_[nth]->is_running(); }
   // Who leads and answers; waits at most ten seconds for it.
   [[nodiscard]] std::size_t leader() const;
   [[nodiscard]] std::optional<std::size_t> leader_now() const;
@@ -30,6 +31,10 @@ class Cluster {
   // For clients, and for looking by HTTP.
   [[nodiscard]] std::string addresses() const { return joined(0); }
   [[nodiscard]] std::string http_addresses() const { return joined(2 * size); }
+  [[nodiscard]] std::uint16_t http_port(std::size_t nth) const { return ports_[2 * size + nth]; }
+  [[nodiscard]] std::string console(std::size_t nth) const {
+    return "http://127.0.0.1:" + std::to_string(http_port(nth)) + "/";
+  }
 
  private:
   [[nodiscard]] std::string joined(std::size_t from) const;

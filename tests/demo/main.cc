@@ -19,6 +19,7 @@ struct Options {
   Plan plan;
   bool compares = false;
   bool keeps = false;
+  bool watches = false;
   std::string json;
 };
 
@@ -39,6 +40,8 @@ Options parse(int count, char** arguments) {
       options.compares = true;
     } else if (word == "--keep") {
       options.keeps = true;
+    } else if (word == "--watch") {
+      options.watches = true;
     } else if (word == "--db") {
       options.plan.database = value();
     } else if (word == "--charges") {
@@ -54,6 +57,8 @@ Options parse(int count, char** arguments) {
     }
   }
   if (options.compares && options.plan.database != "sqlite") refuse("--without-vow is on sqlite alone");
+  if (options.watches && (options.compares || options.keeps))
+    refuse("--watch goes with neither --keep nor --without-vow");
   return options;
 }
 
@@ -87,7 +92,7 @@ void print_side_by_side(const Outcome& without, const Outcome& with) {
 int run_demo(int count, char** arguments) {
   const Options options = parse(count, arguments);
   const sigset_t ends = endings();
-  if (options.keeps) pthread_sigmask(SIG_BLOCK, &ends, nullptr);  // before threads begin
+  if (options.keeps || options.watches) pthread_sigmask(SIG_BLOCK, &ends, nullptr);  // before threads begin
   const auto begun = std::chrono::steady_clock::now();
   Plan plan = options.plan;
   Teller teller(::isatty(1) != 0);
@@ -105,7 +110,8 @@ int run_demo(int count, char** arguments) {
   }
   plan.folder += "/with-vow";
   std::optional<Story> story;
-  const Outcome outcome = begin(story, plan, teller).tell();
+  begin(story, plan, teller);
+  const Outcome outcome = options.watches ? story->watch(ends) : story->tell();
   if (options.keeps) story->say_where_it_is();
   if (without) print_side_by_side(*without, outcome);
   const auto seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();

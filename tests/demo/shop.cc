@@ -40,7 +40,7 @@ Shop::Shop(const std::string& folder, const Databases& databases, const How& how
   }
   if (how.with_vow) {
     processes_[3] = std::make_unique<Process>(
-        Process::Command{.words = {SHOP_SOURCE "/couriers/couriers.py"},
+        Process::Command{.words = {VOW_SOURCE "/examples/order-payment/couriers/couriers.py"},
                          .environment = {{"LISTEN", local(ports_[3])}, {"DATABASE", folder + "/couriers.db"}},
                          .log = folder + "/couriers.log"});
     start(Service::couriers);

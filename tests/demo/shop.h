@@ -25,6 +25,7 @@ class Shop {
 
   enum class Service : std::uint8_t { inventory, payments, orders, couriers };
   void kill(Service which) { process(which).kill(); }
+  [[nodiscard]] bool is_running(Service which) { return process(which).is_running(); }
   // Returns once it answers.
   void start(Service which);
   void restart(Service which) {

@@ -14,7 +14,6 @@ using Clock = std::chrono::steady_clock;
 using Service = Shop::Service;
 
 constexpr std::int64_t pieces_at_first = 1'000'000;
-constexpr std::size_t customers = 8;
 
 bool is_booked(int status) { return status == 200 || status == 201; }
 
@@ -49,6 +48,7 @@ Story::Story(const Plan& plan, Teller& teller)
 Story::~Story() { shop_.reset(); }
 
 Outcome Story::tell() {
+  if (cluster_) teller_.say("the console shows it as it happens: " + cluster_->console(0));
   orders_are_placed();
   orders_that_cannot_be();
   a_service_dies_after_its_vow();
@@ -66,6 +66,7 @@ void Story::say_where_it_is() {
   teller_.chapter("It is kept running; Ctrl-C ends it");
   teller_.say(fmt::format("orders: curl http://127.0.0.1:{}/orders/ID", shop_->orders_port()));
   if (!cluster_) return;
+  teller_.say("console: " + cluster_->console(0));
   teller_.say(fmt::format("coordinators: {} cluster status --at {}", VOW_BINARY, cluster_->http_addresses()));
   for (const std::string& url : databases_->urls()) teller_.say("database: " + url);
   teller_.say("logs: " + plan_.folder);
@@ -78,7 +79,7 @@ void Story::orders_are_placed() {
   teller_.say(
       "Each takes a piece of tea from the inventory, three coins from the customer's account, and is");
   teller_.say(fmt::format("booked: three services, three databases ({}).", plan_.database));
-  run_traffic("early", 4s, [] {});
+  run_traffic("early", 4s, [](const Traffic&) {});
   if (cluster_) teller_.more(vow_with("tx list"));
 }
 
@@ -121,7 +122,7 @@ void Story::a_service_dies_after_its_vow() {
 
 void Story::the_leader_dies() {
   teller_.chapter("The leading coordinator dies in the middle of traffic");
-  run_traffic("steady", 6s, [&] {
+  run_traffic("steady", 6s, [&](const Traffic&) {
     std::this_thread::sleep_for(some_time(500, 1500));
     const std::size_t leader = cluster_->leader();
     cluster_->kill(leader);
@@ -234,7 +235,7 @@ void Story::the_settlement_stands_still() {
 
 void Story::everything_dies() {
   teller_.chapter("Everything dies, at moments that nobody chose");
-  run_traffic("late", 8s, [&] {
+  run_traffic("late", 8s, [&](const Traffic&) {
     const auto until = Clock::now() + 7s;
     int deaths = 0;
     while (Clock::now() < until) {
@@ -342,9 +343,10 @@ std::jthread Story::order_meanwhile(const std::string& id, const std::string& cu
 }
 
 void Story::run_traffic(const std::string& name, std::chrono::milliseconds time,
-                        const std::function<void()>& meanwhile) {
-  for (std::size_t i = 0; i < customers; ++i) open_account(fmt::format("{}-{}", name, i + 1), 1'000'000);
-  Traffic traffic(*shop_, name, customers);
+                        const std::function<void(const Traffic&)>& meanwhile, const Habits& habits) {
+  for (std::size_t i = 0; i < habits.customers; ++i)
+    open_account(fmt::format("{}-{}", name, i + 1), 1'000'000);
+  Traffic traffic(*shop_, name, habits);
   const auto begun = Clock::now();
   {
     const std::jthread progress([&](const std::stop_token& stop) {
@@ -354,13 +356,13 @@ void Story::run_traffic(const std::string& name, std::chrono::milliseconds time,
         teller_.going_on(fmt::format("{} orders booked, {} sent again", count.booked, count.sent_again));
       }
     });
-    meanwhile();  // on this thread: processes end with the thread that started them
+    meanwhile(traffic);  // on this thread: processes end with the thread that started them
     std::this_thread::sleep_until(begun + time);
     traffic.stop();
   }
   const auto count = traffic.count();
   teller_.say(fmt::format("{} customers: {} orders booked, {} sent again, {} unknown; longest pause {} ms",
-                          customers, count.booked, count.sent_again, count.unknown,
+                          habits.customers, count.booked, count.sent_again, count.unknown,
                           traffic.longest_pause_ms()));
   outcome_.orders += count.orders;
   outcome_.committed += count.booked;

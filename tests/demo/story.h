@@ -1,6 +1,7 @@
 // The story that the demo tells: a shop takes orders, and what can die dies.
 #pragma once
 
+#include <csignal>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -52,6 +53,8 @@ class Story {
   ~Story();
 
   [[nodiscard]] Outcome tell();
+  // Instead of the story (watch.cc). It goes on until one of these signals comes, which must be blocked.
+  [[nodiscard]] Outcome watch(const sigset_t& ends);
   // What a person can look at while it runs.
   void say_where_it_is();
   [[nodiscard]] const Databases& databases() const { return *databases_; }
@@ -76,7 +79,7 @@ class Story {
   [[nodiscard]] bool comes_true(const std::function<bool()>& holds);
   void open_account(const std::string& owner, std::int64_t coins);
   void run_traffic(const std::string& name, std::chrono::milliseconds time,
-                   const std::function<void()>& meanwhile);
+                   const std::function<void(const Traffic&)>& meanwhile, const Habits& habits = {});
   void wait_until_finished();
   [[nodiscard]] std::chrono::milliseconds some_time(int from_ms, int to_ms);
   [[nodiscard]] std::string vow_with(const std::string& words) const;

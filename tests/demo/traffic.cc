@@ -8,8 +8,9 @@ namespace vow::demo {
 
 using Clock = std::chrono::steady_clock;
 
-Traffic::Traffic(const Shop& shop, const std::string& name, std::size_t customers) : shop_(shop) {
-  for (std::size_t i = 0; i < customers; ++i)
+Traffic::Traffic(const Shop& shop, const std::string& name, const Habits& habits)
+    : shop_(shop), habits_(habits) {
+  for (std::size_t i = 0; i < habits.customers; ++i)
     threads_.emplace_back([this, customer = fmt::format("{}-{}", name, i + 1)] { be_a_customer(customer); });
 }
 
@@ -20,13 +21,19 @@ void Traffic::stop() {
 }
 
 void Traffic::be_a_customer(const std::string& name) {
-  for (int nth = 1; !stopping_; ++nth) order(fmt::format("{}-{}", name, nth), name);
+  for (int nth = 1; !stopping_; ++nth) {
+    order(fmt::format("{}-{}", name, nth), name,
+          habits_.delivery_every > 0 && nth % habits_.delivery_every == 0);
+    std::this_thread::sleep_for(habits_.pause);
+  }
 }
 
-void Traffic::order(const std::string& id, const std::string& customer) {
-  const auto until = Clock::now() + std::chrono::seconds(20);
+void Traffic::order(const std::string& id, const std::string& customer, bool is_delivered) {
+  auto until = Clock::now() + habits_.patience;
   for (int sent = 1;; ++sent) {
-    const int status = shop_.order(id, customer, 1).status;
+    if (stopping_) until = std::min(until, Clock::now() + Habits().patience);
+    const int status =
+        (is_delivered ? shop_.order_to(id, customer, "Oslo") : shop_.order(id, customer, 1)).status;
     const bool is_booked = status == 200 || status == 201;
     const bool is_refused = status == 402 || status == 409;
     const bool is_over = is_booked || is_refused || Clock::now() > until;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <mutex>
 #include <set>
@@ -13,10 +14,17 @@
 
 namespace vow::demo {
 
+struct Habits {
+  std::size_t customers = 8;
+  std::chrono::milliseconds pause{0};  // between two orders
+  std::chrono::seconds patience{20};   // how long one is sent again
+  int delivery_every = 0;              // so many orders, one is to be delivered; 0: none
+};
+
 class Traffic {
  public:
-  // Each of `customers` has an account, is named `name` and a number, and orders until stop().
-  Traffic(const Shop& shop, const std::string& name, std::size_t customers);
+  // Each customer has an account, is named `name` and a number, and orders until stop().
+  Traffic(const Shop& shop, const std::string& name, const Habits& habits);
   ~Traffic() { stop(); }
   Traffic(const Traffic&) = delete;
   Traffic& operator=(const Traffic&) = delete;
@@ -40,9 +48,10 @@ class Traffic {
 
  private:
   void be_a_customer(const std::string& name);
-  void order(const std::string& id, const std::string& customer);
+  void order(const std::string& id, const std::string& customer, bool is_delivered);
 
   const Shop& shop_;
+  const Habits habits_;
   std::atomic<bool> stopping_{false};
   mutable std::mutex mutex_;  // guards what follows
   Count count_;

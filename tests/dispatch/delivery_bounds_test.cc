@@ -50,7 +50,14 @@ TEST_F(DeliveryBounds, SessionsThatExpireTogetherGoAFewAtATime) {
   EXPECT_GE(delivery->session_count(), count - steps / 10);
   EXPECT_GE(turns_until_done([&] { return delivery->session_count() * 10; }), 5);
   EXPECT_EQ(delivery->session_count(), 0u);
-  EXPECT_TRUE(delivery->resources(now).empty());
+  EXPECT_EQ(delivery->served_count(), 0u);
+}
+
+TEST_F(DeliveryBounds, OnlySoManyResourcesOfLostProcessesAreKeptForPeople) {
+  open(1, resources(2 * Resources::unused_max));
+  now += options.session_expires_ms;
+  delivery->tick(now);
+  EXPECT_EQ(delivery->resource_count(), Resources::unused_max);
 }
 
 TEST_F(DeliveryBounds, WhatASessionHadIsPassedOnAPartAtATime) {

@@ -152,7 +152,7 @@ TEST(Hostile, TargetsCannotBreakOutOfWhatIsSaidOfThem) {
   Front front(impatient());
   for (const std::string_view target :
        {"/%00", "/%ff%fe", "/a%0d%0aX:%20y", "/%22%5c", "/v1/transactions/%2e%2e/outcome",
-        "/v1/transactions?state=%00%22%0a", "/?%=%", "/%", "/%4", "/?a&&b&=c"}) {
+        "/v1/transactions?state=%00%22%0a", "/?%=%", "/%", "/%4", "/v1?a&&b&=c"}) {
     const Reply reply = front.get(target);
     EXPECT_THAT(reply.status, AnyOf(Eq(400), Eq(404))) << target;
     EXPECT_EQ(reply.headers.count("x"), 0u);

@@ -147,10 +147,18 @@ TEST(Requests, WithTheWrongMethodAreToldTheRightOnes) {
   EXPECT_EQ(reply.problem(), "invalid: \"/v1/transactions\" does not take \"DELETE\", only GET, POST");
 }
 
+TEST(Requests, ForTheConsoleGetItsFilesAndNoOthers) {
+  Front front;
+  for (const std::string_view path : {"/", "/console/main.js"})
+    EXPECT_EQ(front.get(path).status, 200) << path;
+  for (const std::string_view path : {"/console/README.md", "/console/..%2fconsole%2fmain.js"})
+    EXPECT_EQ(front.get(path).status, 404) << path;
+}
+
 TEST(Requests, ForNothingAreNotFound) {
   Front front;
   for (const std::string_view path :
-       {"/", "//", "/v1", "/v1/", "/livez/", "/v1/transactions/", "/v2/cluster"}) {
+       {"/console", "//", "/v1", "/v1/", "/livez/", "/v1/transactions/", "/v2/cluster"}) {
     const Reply reply = front.get(path);
     if (path == "/v1/transactions/") {
       EXPECT_EQ(reply.status, 400) << path;  // an empty xid

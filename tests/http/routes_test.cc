@@ -22,7 +22,8 @@ const std::map<std::string, Example>& examples() {
   const std::string x = "/v1/transactions/{xid}";
   const std::string xid = to_string(FakeCoordinator::some_xid());
   static const std::map<std::string, Example> all{
-      {"GET /v1/transactions", {"/v1/transactions?state=open&resource=db&limit=5", ""}},
+      {"GET /v1/transactions",
+       {"/v1/transactions?state=open&resource=db&limit=5&unfinished=true&after=" + xid, ""}},
       {"POST /v1/transactions", {"/v1/transactions", R"({"timeout_s":30})"}},
       {"GET " + x, {transaction(), ""}},
       {"POST " + x + "/votes",
@@ -59,7 +60,7 @@ const std::map<std::string, Example>& examples() {
        {"/v1/history?id=" + xid +
             "&kind=saga&name=n&state=done&resource=db&text=t&since_ms=1&until_ms=2&limit=3",
         ""}},
-      {"GET /v1/sagas", {"/v1/sagas?state=done&name=trip&limit=3", ""}},
+      {"GET /v1/sagas", {"/v1/sagas?state=done&name=trip&limit=3&unfinished=true&after=" + xid, ""}},
       {"POST /v1/sagas/{saga}/steps",
        {"/v1/sagas/" + xid + "/steps",
         R"({"place":0,"name":"a","call":"POST http://b/","compensate":"none","input":7,"pivot":true,"wait_ms":1})"}},
@@ -79,6 +80,8 @@ const std::map<std::string, Example>& examples() {
       {"DELETE /v1/leases/{lease}/locks/{number}", {"/v1/leases/1/locks/2", ""}},
       {"GET /v1/locks", {"/v1/locks?prefix=a&limit=3", ""}},
       {"POST /v1/locks/revoke", {"/v1/locks/revoke", R"({"name":"a/b","token":7,)" + word + "}"}},
+      {"GET /v1/status", {"/v1/status?after=1f&wait_ms=1", ""}},
+      {"GET /v1/samples", {"/v1/samples?since_ms=1", ""}},
       {"GET /v1/resources", {"/v1/resources", ""}},
       {"GET /v1/cluster", {"/v1/cluster", ""}},
       {"GET /v1/cluster/versions", {"/v1/cluster/versions", ""}},

@@ -138,7 +138,7 @@ TEST(Resources, AreListed) {
   EXPECT_THAT(
       front.get("/v1/resources").body,
       HasSubstr(
-          R"("resources":[{"resource":"db","instances":1,"backlog":2,"failing":3,"oldest_ms":4,"done":5}])"));
+          R"("resources":[{"resource":"db","instances":1,"backlog":2,"failing":3,"oldest_ms":4,"done":5,)"));
 }
 
 TEST(Problems, HaveAStatusEach) {

@@ -199,7 +199,7 @@ TEST(Transactions, ShowWhatTheyWaitFor) {
       HasSubstr(R"("branches":[{"branch":"a","nonce":3,"resource":"payments-db","standing":"prepared",)"
                 R"("attempts":4,"last_error":"not UTF-8: )"
                 "\xef\xbf\xbd"
-                R"(, \"quoted\"\n","next_attempt_in_ms":5}],)"
+                R"(, \"quoted\"\n","next_attempt_in_ms":5,"voted_ms":0,"confirmed_ms":0}],)"
                 R"("forced":[{"branch":"b","committed":true,"at_ms":6,"who":"ann","why":"disk lost"}])"));
 }
 

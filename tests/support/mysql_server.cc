@@ -45,6 +45,7 @@ void become(const passwd* user, pid_t parent) {
   const bool has_become = user == nullptr || (::setgroups(0, nullptr) == 0 && ::setgid(user->pw_gid) == 0 &&
                                               ::setuid(user->pw_uid) == 0);
   if (!has_become || ::prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || ::getppid() != parent) ::_exit(126);
+  ::setpgid(0, 0);  // Ctrl-C is for its owner, which may still need it
 }
 
 pid_t spawn(const std::vector<std::string>& command, const std::string& log, const passwd* user) {

@@ -142,6 +142,7 @@ void PostgresServer::make_data(const PostgresServer* primary) {
   VOW_CHECK(child != -1, "fork failed: error {}", errno);
   if (child != 0) return child;
   if (as != nullptr && (::setgid(as->pw_gid) != 0 || ::setuid(as->pw_uid) != 0)) ::_exit(126);
+  ::setpgid(0, 0);  // Ctrl-C is for its owner, which may still need it
   // A test that dies takes its server with it. To be said after setuid(), which forgets it.
   ::prctl(PR_SET_PDEATHSIG, SIGQUIT);
   if (::getppid() != parent) ::_exit(126);

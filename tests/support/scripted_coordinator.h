@@ -111,6 +111,8 @@ class ScriptedCoordinator : public dispatch::Coordinator {
   }
   bool is_leading() const override { return true; }
   std::map<NodeId, dispatch::MemberAddresses> members() const override { return {}; }
+  void status(const wire::AwaitStatus&, dispatch::Done<wire::Status> done) override { done(wire::Status()); }
+  wire::Samples samples(const wire::ListSamples&) const override { return {}; }
   std::vector<dispatch::Metric> metrics() const override { return {}; }
   std::vector<dispatch::Check> checks() const override { return {}; }
   Result<void, Problem> retry(const txn::Xid&) override { return {}; }

@@ -23,6 +23,8 @@ packages_of() { # VERB
     demo_with_servers) echo "${build[@]}" "${databases[@]}" python3 ;;
     # What the guide builds, it builds with make.
     test) echo "${build[@]}" "${databases[@]}" make python3 ;;
+    console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter ;;
+    npm) echo npm ;;
     bench) echo "${build[@]}" "${databases[@]}" ;;
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev demo [--db sqlite|postgres|mariadb|mysql|mixed] [--without-vow] [--charges xa|reservations] [--seed S] [--keep|--runs N] [--json FILE]
+# ./dev demo [--db sqlite|postgres|mariadb|mysql|mixed] [--without-vow] [--charges xa|reservations] [--seed S] [--watch|--keep|--runs N] [--json FILE]
 # Tells a story: a shop of three services takes orders, and what can die dies; then all databases are audited.
 #
 #   --db KIND        sqlite, which needs nothing; postgres, mariadb or mysql, whose servers it starts itself; mixed: one of
@@ -7,6 +7,8 @@
 #   --without-vow    tells it without Vow first, with the same deaths, and shows what is missing then, side by side
 #   --charges HOW    xa: accounts are locked until a transaction ends; reservations: coins are put aside (tcc)
 #   --seed S         the moments at which processes die; else they are drawn
+#   --watch          the shop goes on selling, and you kill and start its processes on a page, beside the console; Ctrl-C
+#                    ends it and reads the books
 #   --keep           leaves everything running until Ctrl-C, to be looked at
 #   --runs N         tells it N times, on each kind of database in turn unless --db names one; what it found is read again by
 #                    psql, mariadb and sqlite3
@@ -27,7 +29,7 @@ while [ $# -gt 0 ]; do
       if [ "$1" = --runs ]; then runs=$2; else words+=("$1" "$2"); fi
       shift
       ;;
-    --without-vow | --keep) words+=("$1") ;;
+    --without-vow | --keep | --watch) words+=("$1") ;;
     *) usage_error "demo does not take '$1'" ;;
   esac
   shift
@@ -35,7 +37,7 @@ done
 [[ $database =~ ^(|sqlite|postgres|mariadb|mysql|mixed)$ ]] || usage_error "--db is sqlite, postgres, mariadb, mysql or mixed, not '$database'"
 [[ $runs =~ ^([1-9][0-9]*)?$ ]] || usage_error "--runs is a number, not '$runs'"
 if [ -n "$runs" ]; then
-  [[ " ${words[*]} " =~ \ --(keep|without-vow|json)\  ]] && usage_error "--runs is for itself: without ${BASH_REMATCH[0]}"
+  [[ " ${words[*]} " =~ \ --(keep|watch|without-vow|json)\  ]] && usage_error "--runs is for itself: without ${BASH_REMATCH[0]}"
 fi
 
 case $database$runs in
@@ -57,4 +59,4 @@ if [ -n "$runs" ]; then
   exit 0
 fi
 "$demo" --folder "$PWD/.demo" "${words[@]}" || die "not all of it held; logs are in .demo"
-done_with "the story is told" "./dev demo --keep, to look at all of it; ./dev demo --without-vow, to see what it is for"
+done_with "the story is told" "./dev demo --watch, to break it yourself; ./dev demo --without-vow, to see what it is for"
