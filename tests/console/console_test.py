@@ -137,7 +137,7 @@ class Faults(WithCell):
     def test_nothing_is_wrong(self):
         xid = self.purchase()
         page.sees("All is well.")
-        self.assertRegex(page.text(".lead"), "^[1-9][0-9,]* commits")
+        until(lambda: re.match("[1-9][0-9,]* commits", page.text(".lead")), page.text)
         self.assertEqual(
             subprocess.run([VOW, "status", "--at", self.node.http], stdout=subprocess.DEVNULL).returncode, 0
         )
@@ -147,8 +147,7 @@ class Faults(WithCell):
         page.sees("purchase\tcommitted", "Before ")
         page.inspect("history")
         page.type(name="purchase\n")
-        until(lambda: page.driver.current_url.endswith("?ended=1&name=purchase"), lambda: page.driver.current_url)
-        page.sees("Before ")
+        page.sees("Before ", of="a[href*='?ended=1&name=purchase&until_ms=']")
         page.type(id=xid + "\n")
         page.sees("Transaction purchase committed", "until it voted", "prepared", "committing, until it confirmed")
         page.inspect("transaction")
