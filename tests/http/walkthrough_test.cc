@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/http/front.h"
+#include "tests/support/temporary_directory.h"
 
 namespace vow::http {
 namespace {
@@ -30,7 +31,8 @@ struct Ran {
 
 // With a bound on its time.
 Ran run_shell(const std::string& script, std::uint16_t port) {
-  const std::string path = ::testing::TempDir() + "vow_walkthrough.sh";
+  const vow::testing::TemporaryDirectory folder;
+  const std::string path = folder.path() + "/walkthrough.sh";
   std::ofstream(path) << "set -eu\n" << script;
   const std::string command =
       "VOW=http://127.0.0.1:" + std::to_string(port) + " timeout 30 bash '" + path + "' 2>&1";
