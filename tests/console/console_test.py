@@ -321,6 +321,30 @@ class Outages(WithCell):
         self.node.start()
 
 
+class Paging(WithCell):
+    def ids_in(self, view):
+        """Of all pages."""
+        page.driver.get("about:blank")
+        page.open(self.node, view)
+        page.sees("…", of="tbody")
+        ids = page.run("return [...document.querySelectorAll('tbody a')].map((it) => it.title)")
+        following = page.run("return document.querySelector('main .links a')?.hash")
+        return ids + (self.ids_in(following[2:]) if following else [])
+
+    def test_pages_leave_nothing_out(self):
+        transactions = [self.cell.begin("db") for _ in range(60)]
+        self.assertEqual(self.ids_in("transactions"), transactions)
+        Steps.failing["/wait"] = "not now"
+        sagas = [self.cell.start_saga("many", ["wait"]) for _ in range(60)]
+        self.assertEqual(self.ids_in("sagas"), sagas)
+        # Sagas that end between two commits have the same time in the history.
+        for each in sagas:
+            self.cell.ask(f"sagas/{each}/act", {"act": "force", "who": "ada", "why": "a test"})
+        for node in self.cell.nodes:
+            until(lambda: len(node.ask("history?kind=saga")["sagas"]) == 60, lambda: "not all have ended")
+        self.assertEqual(set(self.ids_in("sagas?ended=1")), set(sagas))
+
+
 class Files(unittest.TestCase):
     def test_the_console_is_small(self):
         files = [each.read_bytes() for each in pathlib.Path("coordinator/console").iterdir()]

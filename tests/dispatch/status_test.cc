@@ -114,6 +114,7 @@ TEST_F(StatusTest, ARowIsHotOnlyWhileSeveralKeepWaitingForIt) {
 }
 
 TEST_F(StatusTest, AnswersWhoWaitsAtAChangeOrWhenTheTimeIsUp) {
+  const txn::Xid xid = begin();
   node.pass(1'000);
   const std::string version = status().version;
   await(version, 5'000);
@@ -124,7 +125,7 @@ TEST_F(StatusTest, AnswersWhoWaitsAtAChangeOrWhenTheTimeIsUp) {
   // Neither of these is in the log.
   for (const bool by_rollback : {true, false}) {
     await(status().version, 5'000);
-    by_rollback ? roll_back(begin()) : (void)open_session();
+    by_rollback ? roll_back(xid) : (void)open_session();
     node.turn();
     node.pass(1'050);
     EXPECT_TRUE(told);
