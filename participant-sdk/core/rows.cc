@@ -91,10 +91,8 @@ bool transaction::ask(resource& on, const row_request& about) {
 
 bool transaction::ask(branch& in, const std::string& resource, const row_request& about) {
   try {
-    work_->asks_for(row_named(about));
-    const bool is_there = in.ask(about);
-    work_->asks_for({});
-    return is_there;
+    const WatchedWork::Asking asking(*work_, about);
+    return in.ask(about);
   } catch (const sql::failure& why) {
     if (!in.is_transient(why)) throw row_refused(xid_, resource, about, why.what());
     throw row_held(xid_, resource, about, why.what());

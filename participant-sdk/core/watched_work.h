@@ -11,6 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "participant-sdk/core/failures.h"
+
 namespace vow::sdk {
 
 // Thread-safe. One thread works in the transaction; the watch looks, and may end that thread's wait.
@@ -50,11 +52,20 @@ class WatchedWork {
     const std::lock_guard lock(mutex_);
     entering_.clear();
   }
-  // The row that it asks its database for now, for people; empty: none.
-  void asks_for(std::string row) {
-    const std::lock_guard lock(mutex_);
-    row_ = std::move(row);
-  }
+  // While this lives, the transaction asks its database for that row.
+  class Asking {
+   public:
+    Asking(WatchedWork& work, const row_request& row) : work_(work) { set(&row); }
+    Asking(const Asking&) = delete;
+    ~Asking() { set(nullptr); }
+
+   private:
+    void set(const row_request* row) {
+      const std::lock_guard lock(work_.mutex_);
+      work_.row_ = row;
+    }
+    WatchedWork& work_;
+  };
   // Ends the wait before has_entered().
   [[nodiscard]] std::stop_token gives_way() const { return stop_.get_token(); }
   // From now on nobody interrupts it. Returns whom it has to give way to; empty: nobody.
@@ -81,9 +92,10 @@ class WatchedWork {
     const bool is_long = std::chrono::steady_clock::now() - entering_since_ >= at_least;
     return is_long && !is_over_ ? entering_ : std::string();
   }
+  // The row that it asks for now, for people; empty: none.
   [[nodiscard]] std::string row() const {
     const std::lock_guard lock(mutex_);
-    return row_;
+    return row_ == nullptr ? std::string() : row_named(*row_);
   }
   // Where it has work, here and elsewhere.
   [[nodiscard]] std::vector<std::string> works_in() const {
@@ -116,7 +128,7 @@ class WatchedWork {
   std::vector<std::string> works_in_;
   std::vector<Session> sessions_;
   std::string entering_;
-  std::string row_;
+  const row_request* row_ = nullptr;
   Instant entering_since_;
   std::string gives_way_to_;
   bool is_over_ = false;
