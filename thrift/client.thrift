@@ -931,9 +931,8 @@ struct ListSamples {
 struct Sample {
   1: i64 at_ms,
   2: i64 commits,
-  /** From their beginning until their decision was proposed: the sum, and the longest. */
+  /** From their beginning until their decision was proposed, in sum. */
   3: i64 took_ms,
-  4: i64 longest_ms,
   /** Only the node that led then has these two. */
   5: optional i64 rollbacks,
   /** Commands that participants had not confirmed. */

@@ -19,7 +19,6 @@ void LastHour::committed(const txn::Decide& decide) {
   const std::int64_t took_ms = number(decide.stamp_ms - std::min(decide.stamp_ms, decide.xid.begin_ms));
   ++sample.commits;
   sample.took_ms += took_ms;
-  sample.longest_ms = std::max(sample.longest_ms, took_ms);
 }
 
 void LastHour::led(std::uint64_t now_ms, std::uint64_t rollbacks, std::uint64_t backlog) {

@@ -11,6 +11,6 @@ vow_test(delivery_planted
 vow_test(coordinator
   SOURCES
     deadlocks_test.cc recent_transactions_test.cc leader_test.cc limits_test.cc node_coordinator_test.cc records_test.cc replica_test.cc saga_driver_test.cc
-    showing_test.cc status_test.cc time_test.cc waiters_test.cc
+    saga_programs_test.cc showing_test.cc status_test.cc time_test.cc waiters_test.cc
   DEPENDS dispatch test_support
   LABELS asan)

@@ -1,4 +1,5 @@
 // What a leader refuses for want of room, and what it says about that.
+#include "coordinator/dispatch/findings.h"
 #include "tests/dispatch/coordinator_fixture.h"
 
 namespace vow::dispatch {
@@ -92,10 +93,13 @@ TEST_F(ACoordinatorWithLimits, WarnsOnceWhenOneComesNearAndOnceWhenItIsReached) 
                             "8 of 10 (transactions.open_max) are in use; beyond that, requests are refused"));
   EXPECT_TRUE(room().ok);
   EXPECT_EQ(room().detail, warnings.at(0));
+  EXPECT_EQ(findings_of(coordinator(), {}).at(0).what, warnings.at(0) + ".");
+  EXPECT_FALSE(findings_of(coordinator(), {}).at(0).critical);
   open(10);
   open(11);
   EXPECT_EQ(warnings.size(), 2u);
   EXPECT_FALSE(room().ok);
+  EXPECT_TRUE(findings_of(coordinator(), {}).at(0).critical);
   EXPECT_EQ(room().detail,
             "transactions.open_max is reached: 10 are in use, and requests that need more are refused");
 }

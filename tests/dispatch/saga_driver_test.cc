@@ -1,9 +1,6 @@
 // How a leader drives sagas: to whom their steps go, and what becomes of the answers.
-#include <fmt/format.h>
-
-#include "coordinator/json/json.h"
-#include "coordinator/saga/list.h"
-#include "tests/dispatch/coordinator_fixture.h"
+#include "coordinator/dispatch/findings.h"
+#include "tests/dispatch/saga_fixture.h"
 
 namespace vow::dispatch {
 namespace {
@@ -12,85 +9,6 @@ using sagas::Answer;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
-
-// Services that are called by HTTP, and answer as the test says.
-struct Services : StepCaller {
-  void call(StepRequest request, std::function<void(Answer)> done) override {
-    requests.emplace_back(std::move(request), std::move(done));
-  }
-  std::vector<std::pair<StepRequest, std::function<void(Answer)>>> requests;
-};
-
-class DrivenSagas : protected Services, public NodeCoordinatorTest {
- protected:
-  DrivenSagas() : NodeCoordinatorTest(with(*this)) {}
-  static CoordinatorOptions with(Services& services) {
-    CoordinatorOptions all = options();
-    all.leader.step_caller = &services;
-    all.leader.requests_at_once_max = 2;
-    return all;
-  }
-
-  sagas::SagaId start(const std::string& steps, std::vector<txn::Preparation> with = {},
-                      std::optional<txn::Xid> xid = {}) {
-    const std::string list = R"({"name": "trip", "steps": [)" + steps + "]}";
-    const sagas::SagaId id{xid ? *xid : begin(), 0};
-    coordinator().commit({id.xid, std::move(with), 0, {*sagas::read_list(**json::parse_object(list))}},
-                         [this](const txn::Answer& answer) { answers.push_back(answer); });
-    node.turn();
-    EXPECT_EQ(answers.back().verdict, Verdict::committed);
-    return id;
-  }
-  wire::SagaShown shown(const sagas::SagaId& id) { return coordinator().show(id).value(); }
-  static Report done(std::string output = {}) {
-    Report report;
-    report.done = true;
-    report.output = std::move(output);
-    return report;
-  }
-  static Report failed(std::string why, bool refused = false) {
-    Report report;
-    report.error = std::move(why);
-    report.refused = refused;
-    return report;
-  }
-  void report(txn::SessionNumber session, const Command& command, Report as) {
-    as.xid = command.xid;
-    as.preparation = command.preparation;
-    as.action = command.action;
-    coordinator().report(session, as);
-    node.turn();
-  }
-  // A transaction with one branch does what the command says.
-  txn::Answer commit_step(txn::SessionNumber session, const Command& command, const txn::Xid& by) {
-    const txn::Preparation branch{*txn::BranchName::from("b"), txn::Nonce(7)};
-    EXPECT_EQ(coordinator().vote({by, branch, "db", txn::Ballot::prepared, session}).verdict, Verdict::taken);
-    Commit commit{by, {branch}};
-    const bool undoes = command.action == txn::Action::undo_step;
-    const sagas::StepName name = sagas::step_named(command.preparation.branch);
-    commit.step = {{command.xid, name.nth_saga}, {name.step, undoes}, R"("committed")", by};
-    coordinator().commit(commit, [this](const txn::Answer& answer) { answers.push_back(answer); });
-    node.turn();
-    return answers.back();
-  }
-  // "do hotel [7]"
-  std::vector<std::string> told(const Polled& polled) {
-    std::vector<std::string> all;
-    for (const Command& each : polled.commands)
-      all.push_back(fmt::format("{} {} {}", each.action == txn::Action::do_step ? "do" : "undo",
-                                each.step->name, each.step->input));
-    return all;
-  }
-  std::string act(const sagas::SagaId& id, sagas::Act::Kind kind, const std::string& step = {},
-                  bool undoes = false) {
-    std::string said = "nothing";
-    coordinator().act(
-        id, {.kind = kind, .output = "7", .undoes = undoes, .who = "ann", .why = "a test"}, step,
-        [&](const Result<void, Problem>& result) { said = result ? "done" : result.error().what; });
-    node.turn();
-    return said;
-  }
-};
 
 constexpr const char* hotel_and_flight =
     R"({"name": "hotel", "call": "hotels/book", "input": [7]},
@@ -241,6 +159,26 @@ TEST_F(DrivenSagas, TakeASilentProcessForAnErrorOfTheStepThatItHad) {
   die();
   EXPECT_EQ(shown(id).state, "compensating");
   EXPECT_THAT(shown(id).reason, HasSubstr("step hotel failed 2 times"));
+}
+
+TEST_F(DrivenSagas, AreAFindingWhileAStepOrItsUndoingFailsAgainAndAgain) {
+  const sagas::SagaId id = start(R"({"name": "hotel", "call": "hotels/book", "retry": {"attempts": 100}})");
+  const auto service = open_session({{"hotels/book"}});
+  for (const bool undoes : {false, true}) {
+    for (std::uint32_t errors = 0, polls = 0; errors < sagas::Attempts::several_errors && polls < 2'000;
+         ++polls) {
+      ASSERT_THAT(findings_of(coordinator(), {}), IsEmpty());
+      for (const Command& each : poll(service).commands) {
+        report(service, each, failed("no paper"));
+        ++errors;
+      }
+    }
+    const wire::Finding found = findings_of(coordinator(), {}).at(0);
+    EXPECT_THAT(found.what, HasSubstr(undoes ? "Undoing step hotel of trip" : "Step hotel of trip"));
+    EXPECT_EQ(found.critical, undoes);
+    EXPECT_EQ(found.error, "no paper");
+    if (!undoes) act(id, sagas::Act::Kind::turn_back);
+  }
 }
 
 TEST_F(DrivenSagas, WaitUntilTheirTransactionIsCommittedEverywhere) {
@@ -440,138 +378,6 @@ TEST_F(DrivenSagas, TryAgainAtOnceWhenAskedTo) {
   EXPECT_THAT(poll(service).commands, IsEmpty());
   EXPECT_TRUE(coordinator().retry(id).ok());
   EXPECT_EQ(poll(service).commands.size(), 1u);
-}
-
-// Sagas whose steps a program adds.
-class SagasOfPrograms : public DrivenSagas {
- protected:
-  static constexpr std::uint64_t owner = 77;
-
-  sagas::SagaId begin_program() {
-    sagas::Definition trip;
-    trip.name = "trip";
-    trip.owner = owner;
-    const sagas::SagaId id{begin(), 0};
-    coordinator().commit({id.xid, {}, 0, {trip}}, [](const txn::Answer&) {});
-    node.turn();
-    return id;
-  }
-  void add(const sagas::SagaId& id, std::size_t place, const std::string& name) {
-    sagas::AddStep added{.saga = id, .place = place, .step = {}};
-    added.step.name = name;
-    added.step.call = "hotels/book";
-    added.step.input = "7";
-    coordinator().add_step(added, 60'000, tell());
-    node.turn();
-  }
-  SagaStandsDone tell() {
-    return [this](const Result<SagaStands, Problem>& result) {
-      told_.push_back(!result                  ? result.error().what
-                      : result->__isset.output ? "done: " + result->output
-                      : result->reason.empty() ? result->state
-                                               : result->state + ": " + result->reason);
-    };
-  }
-  std::vector<std::string> told() { return std::exchange(told_, {}); }
-
-  std::vector<std::string> told_;
-};
-
-TEST_F(SagasOfPrograms, TellTheProgramWhatItsStepsReturn) {
-  const auto service = coordinator().open_session({"service", {{"hotels/book"}}, owner})->session;
-  const sagas::SagaId id = begin_program();
-  add(id, 0, "hotel");
-  add(id, 0, "hotel");  // its answer was lost
-  EXPECT_THAT(told(), IsEmpty());
-  const Polled polled = poll(service);
-  ASSERT_THAT(DrivenSagas::told(polled), ElementsAre("do hotel 7"));
-  report(service, polled.commands[0], done("12"));
-  EXPECT_THAT(told(), ElementsAre("done: 12", "done: 12"));
-  add(id, 0, "hotel");
-  EXPECT_THAT(told(), ElementsAre("done: 12")) << "it is not done again";
-  EXPECT_THAT(poll(service).commands, IsEmpty());
-  add(id, 0, "car");
-  add(id, 5, "car");
-  EXPECT_THAT(told(), ElementsAre(HasSubstr("none of them is \"car\" at place 0"), HasSubstr("at place 5")));
-  coordinator().await_saga(id, 60'000, tell());
-  coordinator().end_saga(id, {}, tell());
-  node.turn();
-  EXPECT_THAT(told(), ElementsAre("done", "done"));
-  coordinator().end_saga(id, {}, tell());
-  EXPECT_THAT(told(), ElementsAre("done")) << "the answer was lost";
-}
-
-TEST_F(SagasOfPrograms, AreUndoneIfTheirProcessIsGone) {
-  const auto service = open_session({{"hotels/book"}});
-  const auto program = coordinator().open_session({"program", {}, owner})->session;
-  const sagas::SagaId id = begin_program();
-  add(id, 0, "hotel");
-  report(service, poll(service).commands.at(0), done("12"));
-  EXPECT_THAT(told(), ElementsAre("done: 12"));
-  coordinator().close_session(program);
-  for (int i = 0; i < 9; ++i) {
-    (void)poll(service);  // it lives
-    node.pass(1'000);
-  }
-  EXPECT_EQ(shown(id).state, "running") << "it may come back";
-  const auto again = coordinator().open_session({"program", {}, owner})->session;
-  node.pass(1'000);
-  coordinator().close_session(again);
-  node.restart();
-  node.until_it_leads();
-  node.pass(9'000);
-  EXPECT_EQ(shown(id).state, "running") << "the next leader gives it the whole time again";
-  node.pass(2'000);
-  EXPECT_EQ(shown(id).state, "compensating");
-  EXPECT_EQ(shown(id).reason, "the process that ran it is gone");
-  add(id, 1, "flight");
-  EXPECT_THAT(told(), ElementsAre("compensating: the process that ran it is gone")) << "if it was paused";
-}
-
-TEST_F(SagasOfPrograms, TellWhatThePivotReturnedAlsoOnceTheyHaveEnded) {
-  const auto service = coordinator().open_session({"service", {{"hotels/book"}}, owner})->session;
-  const sagas::SagaId id = begin_program();
-  sagas::AddStep pay{.saga = id, .place = 0, .step = {}};
-  pay.step.name = "pay";
-  pay.step.call = "hotels/book";
-  pay.step.input = "7";
-  pay.step.is_pivot = true;
-  coordinator().add_step(pay, 1, tell());  // gives up soon
-  node.pass(50);
-  EXPECT_THAT(told(), ElementsAre("running"));
-  coordinator().end_saga(id, "too late", tell());
-  EXPECT_THAT(told(), ElementsAre("running")) << "it may have been paid";
-  report(service, poll(service).commands.at(0), done("12"));
-  coordinator().add_step(pay, 60'000, tell());
-  EXPECT_THAT(told(), ElementsAre("done: 12"));
-  node.restart();
-  node.until_it_leads();
-  coordinator().add_step(pay, 60'000, tell());
-  EXPECT_THAT(told(), ElementsAre("done: 12")) << "the log has told it again";
-  coordinator().await_saga({id.xid, 1}, 60'000, tell());
-  EXPECT_THAT(told(), ElementsAre(HasSubstr("has ended, and how is not known here")));
-}
-
-TEST_F(SagasOfPrograms, MayBeGivenUpBeforeTheyBegin) {
-  // Its transaction has a branch that nobody commits, and steps come after that.
-  const txn::Xid xid = begin_with_votes();
-  sagas::Definition trip;
-  trip.name = "trip";
-  trip.owner = owner;
-  const sagas::SagaId id{xid, 0};
-  coordinator().commit({xid, {preparation("a"), preparation("b")}, 0, {trip}}, [](const txn::Answer&) {});
-  node.turn();
-  coordinator().end_saga(id, "it has thrown", tell());
-  node.turn();
-  EXPECT_THAT(told(), ElementsAre("compensated: it has thrown"));
-}
-
-TEST_F(SagasOfPrograms, AnswerAfterAWhileInAnyCase) {
-  const sagas::SagaId id = begin_program();
-  coordinator().await_saga(id, 100, tell());
-  EXPECT_THAT(told(), IsEmpty());
-  node.pass(200);
-  EXPECT_THAT(told(), ElementsAre("running"));
 }
 
 }  // namespace

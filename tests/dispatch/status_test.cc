@@ -6,6 +6,7 @@
 namespace vow::dispatch {
 namespace {
 
+using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
@@ -75,6 +76,29 @@ TEST_F(StatusTest, QuotesADatabaseThatRefusesToRollBack) {
   ASSERT_THAT(findings_after(3'000), ElementsAre(StartsWith("! b refuses to finish transactions")));
   EXPECT_EQ(told->findings[0].error, "disk full");
   EXPECT_EQ(told->findings[0].xid, to_string(xid));
+}
+
+TEST_F(StatusTest, SaysThatAResourceFallsBehindIfItConfirmsTooSlowly) {
+  const auto session = open_session({{"a"}, {"b"}});
+  for (int i = 0; i < 20; ++i) commit(begin_with_votes());
+  const auto confirm_one_in_each_of = [&](int seconds) {
+    while (seconds-- > 0) {
+      std::vector<Command> taken;
+      coordinator().poll({session, 1, 0}, [&](Result<Polled, Problem> polled) { taken = polled->commands; });
+      node.pass(1'000);
+      for (const Command& each : taken) report_done(session, each);
+    }
+  };
+  confirm_one_in_each_of(8);
+  EXPECT_THAT(findings_after(0), IsEmpty());
+  confirm_one_in_each_of(4);
+  EXPECT_THAT(findings_after(0), Contains(StartsWith("a falls behind: ")));
+}
+
+TEST_F(StatusTest, SaysWhyItsNodeIsNotReady) {
+  node.set_disk_works(false);
+  commit(begin_with_votes());
+  EXPECT_THAT(findings_after(10'000), Contains(StartsWith("Node http:1 is not ready: ")));
 }
 
 TEST_F(StatusTest, SaysWhenMostTransactionsAreRolledBackOrOneStaysOpen) {
@@ -181,8 +205,7 @@ TEST(LastHour, CountsACommitInTheSecondOfItsDecisionAndForgetsItAfterAnHour) {
     hour.committed({decided_ms, {.begin_ms = 5'000}, {}});
   const std::vector<wire::Sample> all = hour.between(0, 10'500).samples;
   ASSERT_EQ(all.size(), 2u);
-  EXPECT_THAT((std::vector{all[0].at_ms, all[0].commits, all[0].took_ms, all[0].longest_ms}),
-              ElementsAre(5'000, 2, 40, 30));
+  EXPECT_THAT((std::vector{all[0].at_ms, all[0].commits, all[0].took_ms}), ElementsAre(5'000, 2, 40));
   EXPECT_FALSE(all[0].__isset.rollbacks);
   EXPECT_THAT((std::vector{all[1].rollbacks, all[1].backlog}), ElementsAre(3, 7));
   hour.pass(3'606'000);
