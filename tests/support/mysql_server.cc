@@ -107,10 +107,13 @@ void MysqlServer::install() {
   }
   // A server empties its folder of temporary tables as it starts: one of many servers needs one of its own.
   std::vector<std::string> command = {is_mysql() ? options_.mysqld : find_program("mariadb-install-db"),
-                                      "--no-defaults", "--datadir=" + data(), "--tmpdir=" + folder_.path()};
+                                      "--no-defaults", "--datadir=" + data(), "--tmpdir=" + folder_.path(),
+                                      "--innodb-buffer-pool-size=16M"};
   const std::vector<const char*> of_mariadb = {"--auth-root-authentication-method=normal", "--skip-test-db",
-                                               "--skip-name-resolve"};
-  const std::vector<const char*> of_mysql = {"--initialize-insecure", "--secure-file-priv=", "--user=root"};
+                                               "--skip-name-resolve", "--innodb-log-file-size=8M"};
+  const std::vector<const char*> of_mysql = {"--initialize-insecure", "--innodb-redo-log-capacity=32M",
+                                             "--innodb-doublewrite=OFF",
+                                             "--secure-file-priv=", "--user=root"};
   for (const char* each : is_mysql() ? of_mysql : of_mariadb) command.emplace_back(each);
   const pid_t installer = spawn(command, log(), user());
   int status = 0;

@@ -111,8 +111,12 @@ PostgresServer::PostgresServer(const PostgresSettings& settings, const PostgresS
   start();
 }
 
+// A killed server would leave its shared memory behind, and a machine has room for only 4,096 such segments.
 PostgresServer::~PostgresServer() {
-  if (is_running()) kill();
+  if (!is_running()) return;
+  ::kill(postmaster_, SIGQUIT);
+  ::kill(postmaster_, SIGCONT);
+  wait_for(postmaster_);
 }
 
 void PostgresServer::make_data(const PostgresServer* primary) {
@@ -235,7 +239,9 @@ std::string PostgresServer::socket_dsn(const std::string& database) const {
 std::string PostgresServer::new_database() {
   std::string name = "test_" + std::to_string(++databases_);
   pqxx::connection connection(dsn());
-  pqxx::nontransaction(connection).exec("create database " + name);
+  // From version 15 on the whole template would be written to the log too.
+  const std::string how = connection.server_version() >= 150'000 ? " strategy file_copy" : "";
+  pqxx::nontransaction(connection).exec("create database " + name + how);
   return name;
 }
 

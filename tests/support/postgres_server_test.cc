@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 #include <pqxx/pqxx>
+#include <sys/shm.h>
 
 namespace vow::testing {
 namespace {
@@ -40,16 +41,23 @@ TEST(PostgresServer, KeepsWhatIsCommittedWhenKilled) {
   EXPECT_EQ(ask(dsn, "select a from t"), "7");
 }
 
-TEST(PostgresServer, LeavesNothingRunningAndNoFolder) {
+TEST(PostgresServer, LeavesNoProcessNoFolderAndNoSharedMemory) {
   ::pid_t process = -1;
   std::string folder;
+  int segment = 0;
+  ::shmid_ds about{};
   {
     const PostgresServer server;
     process = server.process();
     folder = ask(server.dsn(), "show data_directory");
     EXPECT_EQ(::kill(process, 0), 0);
+    segment = std::stoi(
+        ask(server.dsn(),
+            R"(select substring(split_part(pg_read_file('postmaster.pid'), E'\n', 7) from '\d+$'))"));
+    EXPECT_EQ(::shmctl(segment, IPC_STAT, &about), 0);
   }
   EXPECT_EQ(::kill(process, 0), -1);
+  EXPECT_EQ(::shmctl(segment, IPC_STAT, &about), -1);
   EXPECT_FALSE(std::filesystem::exists(folder));
 }
 

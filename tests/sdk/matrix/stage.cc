@@ -1,6 +1,8 @@
 #include "tests/sdk/matrix/stage.h"
 
 #include <array>
+#include <map>
+#include <mutex>
 
 namespace vow::sdk {
 namespace {
@@ -17,6 +19,8 @@ class PostgresStage final : public Stage {
     }
   }
   void kill_database() override {
+    const std::lock_guard lock(mutex_);
+    connections_.clear();
     if (server_.is_running()) server_.kill();
   }
   void heal() override {
@@ -26,7 +30,8 @@ class PostgresStage final : public Stage {
 
  protected:
   int ask(Side side, const std::string& sql) const override {
-    pqxx::connection other(address(side));
+    const std::lock_guard lock(mutex_);
+    pqxx::connection& other = connections_.try_emplace(side, address(side)).first->second;
     return pqxx::nontransaction(other).exec(sql)[0][0].as<int>();
   }
   int prepared(Side side) const override {
@@ -41,6 +46,8 @@ class PostgresStage final : public Stage {
   testing::PostgresServer server_{{.fsync = false}};
   const std::string here_ = server_.dsn(server_.new_database());
   const std::string there_ = server_.dsn(server_.new_database());
+  mutable std::mutex mutex_;
+  mutable std::map<Side, pqxx::connection> connections_;  // kept, because each new one is a process
 };
 
 class MysqlStage final : public Stage {

@@ -22,7 +22,14 @@ using Notice = CuttingProxy::Notice;
 
 class KilledServer : public ::testing::Test {
  protected:
-  vow::testing::MysqlServer server_;
+  // One for all of these tests: making its data takes longer than they do.
+  static vow::testing::MysqlServer& running() {
+    static vow::testing::MysqlServer server;
+    if (!server.is_running()) server.start();
+    return server;
+  }
+
+  vow::testing::MysqlServer& server_ = running();
   Database database_{server_};
 };
 
