@@ -1,6 +1,7 @@
 #include "tests/sim/register_machine.h"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include "coordinator/base/bytes.h"
@@ -14,10 +15,14 @@ constexpr std::uint64_t ballast_chunk_bytes = 64 << 10;
 
 // Bytes that tell whether they are at the right place.
 std::string ballast_chunk(std::uint64_t offset, std::uint64_t end) {
-  ByteWriter out;
-  for (std::uint64_t at = offset; at < std::min(end, offset + ballast_chunk_bytes); at += 8)
-    out.u64(at * 0x9e3779b97f4a7c15ULL);
-  return out.take();
+  const std::uint64_t bytes = (std::min(end - offset, ballast_chunk_bytes) + 7) / 8 * 8;
+  std::string chunk(bytes, '\0');
+  char* const out = chunk.data();
+  for (std::uint64_t at = 0; at < bytes; at += 8) {
+    const std::uint64_t word = (offset + at) * 0x9e3779b97f4a7c15ULL;
+    std::memcpy(out + at, &word, 8);
+  }
+  return chunk;
 }
 
 class FrozenRegisters final : public node::StateMachine::Frozen {
