@@ -2,7 +2,6 @@
 
 import base64
 import json
-import os
 import pathlib
 import shutil
 
@@ -22,7 +21,8 @@ class Browser:
         options.binary_location = shutil.which("chromium")
         flags = "headless disable-gpu disable-quic no-first-run disable-background-networking disable-component-update"
         flags += " disable-sync disable-dev-shm-usage no-proxy-server hide-scrollbars"
-        for flag in flags.split() + ["no-sandbox"] * (os.geteuid() == 0):
+        # Its sandbox works neither for root nor in a container. It is shown only our own pages, on the loopback.
+        for flag in flags.split() + ["no-sandbox"]:
             options.add_argument("--" + flag)
         options.add_argument("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
         options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
