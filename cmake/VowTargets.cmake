@@ -20,6 +20,15 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/= -ffile-prefix-map=${sources_from_build}=)
 endif()
 
+# GCC collects its garbage from 128 MB on, which nearly every source needs. This saves a twentieth of its time.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=786432>)
+
+# There are a hundred programs of tests, and mold links them much faster. What is shipped is linked as anywhere else.
+if(VOW_BUILD_TESTS)
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX -fuse-ld=mold VOW_HAS_MOLD)
+endif()
+
 # Sanitized builds are for tests alone: they compile each source once, with planted bugs.
 set(VOW_SANITIZED OFF)
 if(VOW_SANITIZE_ADDRESS OR VOW_SANITIZE_THREAD)
@@ -46,6 +55,13 @@ target_compile_options(vow_options INTERFACE
   $<IF:$<CXX_COMPILER_ID:GNU>,-Wshadow=local,-Wshadow>
   $<$<AND:$<BOOL:${CMAKE_UNITY_BUILD}>,$<CXX_COMPILER_ID:GNU>>:-Wno-subobject-linkage>)
 
+# Larger units compile faster as a whole, and slower after one change: they are for what nobody builds after each line.
+function(vow_compile_in_large_units target)
+  if($CACHE{CMAKE_UNITY_BUILD})
+    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 12)
+  endif()
+endfunction()
+
 function(vow_library name)
   cmake_parse_arguments(ARG "SIMULATES" "" "SOURCES;DEPENDS;LINKS" ${ARGN})
   if(NOT ARG_SIMULATES OR VOW_SANITIZED)
@@ -53,10 +69,12 @@ function(vow_library name)
   endif()
   if(VOW_SANITIZED)
     add_library(vow_${name}_planted ALIAS vow_${name})
+    vow_compile_in_large_units(vow_${name})
     return()
   endif()
   vow_add_library(${name} _planted)
   target_compile_definitions(vow_${name}_planted PUBLIC VOW_PLANTS)
+  vow_compile_in_large_units(vow_${name}_planted)
   # Built only where a simulator needs it. Tools that read the compile commands should see each file once, as the
   # product has it.
   set_target_properties(vow_${name}_planted PROPERTIES EXPORT_COMPILE_COMMANDS ${ARG_SIMULATES} EXCLUDE_FROM_ALL ON)
@@ -83,6 +101,8 @@ function(vow_test_program program)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPENDS;LINKS" ${ARGN})
   add_executable(${program} ${ARG_SOURCES})
   target_compile_options(${program} PRIVATE -O0)
+  target_link_options(${program} PRIVATE $<$<BOOL:${VOW_HAS_MOLD}>:-fuse-ld=mold>)
+  vow_compile_in_large_units(${program})
   list(TRANSFORM ARG_DEPENDS PREPEND vow_)
   target_link_libraries(${program} PRIVATE ${ARG_DEPENDS} vow_options ${ARG_LINKS})
 endfunction()
@@ -110,11 +130,13 @@ function(vow_test name)
 endfunction()
 
 # The cases of a program of GoogleTest, dealt out among so many tests. They begin first, as they take longest.
+# One that is dealt no case fails.
 function(vow_add_shards name shards labels)
   foreach(shard RANGE 1 ${shards})
     math(EXPR index "${shard} - 1")
     add_test(NAME ${name}_${shard} COMMAND ${ARGN} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
     set_tests_properties(${name}_${shard} PROPERTIES LABELS "${labels}" COST 60
+      FAIL_REGULAR_EXPRESSION "Running 0 tests"
       ENVIRONMENT "GTEST_TOTAL_SHARDS=${shards};GTEST_SHARD_INDEX=${index};${VOW_TEST_ENVIRONMENT}")
   endforeach()
 endfunction()

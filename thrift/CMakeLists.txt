@@ -1,17 +1,17 @@
-# What travels between processes, in the interface language of Apache Thrift. `vow_thrift(client)` makes the library
-# vow_thrift_client from client.thrift; include its headers as "thrift/gen/client/...".
+# What travels between processes, in the interface language of Apache Thrift. `vow_thrift(client OPTIONS ...)` makes the
+# library vow_thrift_client from client.thrift; include its headers as "thrift/gen/client/...".
 find_program(VOW_THRIFT thrift REQUIRED)
 find_library(VOW_LIBTHRIFT libthrift.a REQUIRED)
 pkg_check_modules(VOW_EVENT REQUIRED IMPORTED_TARGET libevent)
 
-function(vow_thrift name)
+function(vow_thrift name options)
   set(out ${PROJECT_BINARY_DIR}/generated/thrift/gen/${name})
   set(sources ${ARGN})
   list(TRANSFORM sources PREPEND ${out}/)
   add_custom_command(
     OUTPUT ${sources}
     COMMAND ${CMAKE_COMMAND} -E make_directory ${out}
-    COMMAND ${VOW_THRIFT} --gen cpp:cob_style,no_skeleton,moveable_types -out ${out}
+    COMMAND ${VOW_THRIFT} --gen cpp:no_skeleton,${options} -out ${out}
             ${CMAKE_CURRENT_SOURCE_DIR}/${name}.thrift
     DEPENDS ${name}.thrift
     COMMENT "Generating from ${name}.thrift")
@@ -19,15 +19,18 @@ function(vow_thrift name)
   # Generated code and Thrift's headers are not ours: none of our warnings apply.
   target_include_directories(vow_thrift_${name} SYSTEM PUBLIC ${PROJECT_BINARY_DIR}/generated)
   target_compile_options(vow_thrift_${name} PRIVATE -w)
+  if(VOW_SANITIZED)
+    target_compile_options(vow_thrift_${name} PRIVATE -O0)
+  endif()
   # The archive: the shared package pulls in Qt and ICU.
   target_link_libraries(vow_thrift_${name} PUBLIC ${VOW_LIBTHRIFT} PkgConfig::VOW_EVENT Threads::Threads)
 endfunction()
 
-vow_thrift(client Coordinator.cpp client_types.cpp)
+vow_thrift(client moveable_types Coordinator.cpp client_types.cpp)
 # Thrift puts whatever number came into its enums, and looks at it afterwards, as we do.
 if(VOW_SANITIZE_ADDRESS)
   target_compile_options(vow_thrift_client PUBLIC -fno-sanitize=enum)
 endif()
 if(VOW_BUILD_COORDINATOR)
-  vow_thrift(peer Peer.cpp peer_types.cpp)
+  vow_thrift(peer moveable_types,cob_style Peer.cpp peer_types.cpp)
 endif()

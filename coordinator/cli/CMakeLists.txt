@@ -14,6 +14,7 @@ vow_library(cli
   DEPENDS calls dispatch_words history rpc_client txn
   LINKS CLI11::CLI11 Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
+vow_compile_in_large_units(vow_cli)
 target_compile_definitions(vow_cli PRIVATE VOW_VERSION="${PROJECT_VERSION}")
 
 add_executable(vow main.cc)

@@ -12,6 +12,7 @@
 #include "tests/rpc/frames.h"
 #include "tests/rpc/raw_socket.h"
 #include "tests/rpc/served.h"
+#include "thrift/gen/peer/Peer.h"
 
 namespace vow::rpc {
 namespace {
@@ -395,35 +396,32 @@ TEST(Server, StopsWithCallsInFlight) {
 }
 
 // What Thrift generates for asynchronous handlers, answering on another thread and out of order.
-class GeneratedHandler final : public wire::CoordinatorCobSvNull {
+class GeneratedHandler final : public wire::peer::PeerCobSvNull {
  public:
-  using Answer = std::function<void(const wire::Answer&)>;
-  void vote(Answer cob, const wire::Vote& vote) override {
+  using Answer = std::function<void(const wire::peer::Delivered&)>;
+  void deliver(Answer cob, const std::string& frame) override {
     const std::lock_guard lock(mutex_);
-    waiting_.emplace_back(std::move(cob), vote.session);
+    waiting_.emplace_back(std::move(cob), std::stoi(frame));
     if (waiting_.size() < 3) return;
-    answering_ = std::thread([calls = std::exchange(waiting_, {})] {
+    answering_ = std::jthread([calls = std::exchange(waiting_, {})] {
       for (auto call = calls.rbegin(); call != calls.rend(); ++call) {
-        wire::Answer answer;
-        answer.verdict = wire::Verdict::taken;
-        answer.unfinished = static_cast<std::int32_t>(call->second);
+        wire::peer::Delivered answer;
+        answer.verdict = wire::peer::Verdict::taken;
+        answer.node = call->second;
         call->first(answer);
       }
     });
-  }
-  ~GeneratedHandler() override {
-    if (answering_.joinable()) answering_.join();
   }
 
  private:
   std::mutex mutex_;
   std::vector<std::pair<Answer, std::int64_t>> waiting_;
-  std::thread answering_;
+  std::jthread answering_;
 };
 
 TEST(Server, ServesGeneratedProcessors) {
   const auto processor =
-      std::make_shared<wire::CoordinatorAsyncProcessor>(std::make_shared<GeneratedHandler>());
+      std::make_shared<wire::peer::PeerAsyncProcessor>(std::make_shared<GeneratedHandler>());
   Lines lines;
   network::ServerOptions options;
   options.string_bytes_max = 100;
@@ -432,22 +430,27 @@ TEST(Server, ServesGeneratedProcessors) {
   const std::uint16_t port = *server.start();
   Reactor reactor;
   Channel channel(reactor, {.port = port});
-  Client client(channel);
-  std::map<std::int64_t, std::promise<std::int32_t>> answers;
-  for (const std::int64_t session : {1, 2, 3}) answers[session];
-  for (auto& each : answers) {
-    wire::Vote vote = some_vote();
-    vote.session = each.first;
-    client.vote(vote, 10s, [&each](const auto& result) { each.second.set_value(result->unfinished); });
-  }
-  for (auto& each : answers) EXPECT_EQ(each.second.get_future().get(), each.first);
-  EXPECT_TRUE(client.ping({}, 10s).ok());
+  const auto expect_each_call_gets_its_answer = [&] {
+    std::map<std::int64_t, std::future<std::int64_t>> answers;
+    for (const std::int64_t number : {1, 2, 3}) {
+      const auto answer = std::make_shared<std::promise<std::int64_t>>();
+      answers[number] = answer->get_future();
+      wire::peer::Peer_deliver_args arguments;
+      arguments.frame = std::to_string(number);
+      channel.call(CallFrame::encode("deliver", arguments), 10s, [answer](const CallOutcome& outcome) {
+        wire::peer::Peer_deliver_result result;
+        answer->set_value(outcome.answer && outcome.answer->read(result).empty() ? result.success.node : 0);
+      });
+    }
+    for (auto& [number, answer] : answers) EXPECT_EQ(answer.get(), number);
+  };
+  expect_each_call_gets_its_answer();
 
   RawSocket hostile = RawSocket::connect(port);
-  hostile.send(crafted_call("votes", list_head(100'000'000)));
+  hostile.send(crafted_call("deliver", list_head(100'000'000)));
   EXPECT_TRUE(hostile.is_closed_within(10s));
   EXPECT_THAT(lines.all(), SizeIs(1));
-  EXPECT_TRUE(client.ping({}, 10s).ok());
+  expect_each_call_gets_its_answer();
 }
 
 }  // namespace

@@ -12,7 +12,7 @@ add_dependencies(sdk_matrix_test matrix_actor)
 
 # Each database beside the others, a selection of cases always and all of them where there is time.
 foreach(database postgres mysql sqlite)
-  vow_add_shards(sdk_matrix_${database} 3 slow sdk_matrix_test --gtest_filter=*/${database})
+  vow_add_shards(sdk_matrix_${database} 1 slow sdk_matrix_test --gtest_filter=*/${database})
   add_test(NAME sdk_matrix_${database}_all COMMAND sdk_matrix_test --gtest_filter=*/${database}
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
   set_tests_properties(sdk_matrix_${database}_all PROPERTIES LABELS full ENVIRONMENT VOW_MATRIX=all)
