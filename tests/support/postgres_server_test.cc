@@ -1,5 +1,6 @@
 #include "tests/support/postgres_server.h"
 
+#include <cerrno>
 #include <csignal>
 #include <filesystem>
 
@@ -14,6 +15,12 @@ std::string ask(const std::string& dsn, const std::string& sql) {
   pqxx::connection connection(dsn);
   const pqxx::result result = pqxx::nontransaction(connection).exec(sql);
   return result.empty() ? "" : result[0][0].as<std::string>();
+}
+
+// In a container not even root may look at another user's.
+bool segment_exists(int id) {
+  ::shmid_ds about{};
+  return ::shmctl(id, IPC_STAT, &about) == 0 || errno == EACCES;
 }
 
 TEST(PostgresServer, AcceptsConnectionsOverBothWays) {
@@ -45,7 +52,6 @@ TEST(PostgresServer, LeavesNoProcessNoFolderAndNoSharedMemory) {
   ::pid_t process = -1;
   std::string folder;
   int segment = 0;
-  ::shmid_ds about{};
   {
     const PostgresServer server;
     process = server.process();
@@ -54,10 +60,10 @@ TEST(PostgresServer, LeavesNoProcessNoFolderAndNoSharedMemory) {
     segment = std::stoi(
         ask(server.dsn(),
             R"(select substring(split_part(pg_read_file('postmaster.pid'), E'\n', 7) from '\d+$'))"));
-    EXPECT_EQ(::shmctl(segment, IPC_STAT, &about), 0);
+    EXPECT_TRUE(segment_exists(segment));
   }
   EXPECT_EQ(::kill(process, 0), -1);
-  EXPECT_EQ(::shmctl(segment, IPC_STAT, &about), -1);
+  EXPECT_FALSE(segment_exists(segment));
   EXPECT_FALSE(std::filesystem::exists(folder));
 }
 
