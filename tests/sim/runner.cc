@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -16,8 +17,6 @@
 
 namespace vow::sim {
 namespace {
-
-using Clock = std::chrono::steady_clock;
 
 std::string pack(const RunResult& result) {
   ByteWriter out;
@@ -47,7 +46,9 @@ bool unpack(std::string_view bytes, RunResult& result) {
   return true;
 }
 
-[[noreturn]] void run_in_child(const Job& job, int out) {
+[[noreturn]] void run_in_child(const Job& job, std::chrono::milliseconds limit, int out) {
+  const itimerval timer{{}, {limit.count() / 1000, limit.count() % 1000 * 1000}};
+  setitimer(ITIMER_PROF, &timer, nullptr);  // its signal ends the process
   const std::string packed = pack(run_seed(job.seed, job.restrictions));
   for (std::size_t done = 0; done < packed.size();) {
     const ssize_t n = write(out, packed.data() + done, packed.size() - done);
@@ -76,9 +77,8 @@ class Runner {
       if (children_.empty()) return;
       for (const int pipe : ready()) {
         Child& child = children_.at(pipe);
-        const bool late = Clock::now() > child.deadline;
-        if (!late && read_some(pipe, child)) continue;
-        const RunResult result = conclude(pipe, child, late);
+        if (read_some(pipe, child)) continue;
+        const RunResult result = conclude(pipe, child);
         const Restrictions restrictions = child.job->restrictions;
         children_.erase(pipe);
         if (!ended(result, restrictions)) return;
@@ -90,7 +90,6 @@ class Runner {
   struct Child {
     pid_t pid;
     const Job* job;
-    Clock::time_point deadline;
     std::string said;
   };
 
@@ -101,20 +100,20 @@ class Runner {
     VOW_CHECK(pid >= 0, "no process: {}", std::strerror(errno));
     if (pid == 0) {
       close(ends[0]);
-      run_in_child(job, ends[1]);
+      run_in_child(job, options_.seed_limit, ends[1]);
     }
     close(ends[1]);
-    children_[ends[0]] = {pid, &job, Clock::now() + options_.seed_limit, {}};
+    children_[ends[0]] = {pid, &job, {}};
   }
 
-  // Pipes that have something to say, have ended, or belong to children that take too long.
+  // Pipes that have something to say, or have ended.
   std::vector<int> ready() {
     std::vector<pollfd> polled;
     for (const auto& [pipe, child] : children_) polled.push_back({pipe, POLLIN, 0});
-    poll(polled.data(), polled.size(), 500);
+    poll(polled.data(), polled.size(), -1);
     std::vector<int> pipes;
     for (const pollfd& each : polled) {
-      if (each.revents != 0 || Clock::now() > children_.at(each.fd).deadline) pipes.push_back(each.fd);
+      if (each.revents != 0) pipes.push_back(each.fd);
     }
     return pipes;
   }
@@ -128,21 +127,21 @@ class Runner {
     return n > 0;
   }
 
-  RunResult conclude(int pipe, const Child& child, bool late) const {
-    if (late) kill(child.pid, SIGKILL);
+  RunResult conclude(int pipe, const Child& child) const {
     int status = 0;
     waitpid(child.pid, &status, 0);
     close(pipe);
     RunResult result;
-    if (!late && unpack(child.said, result)) return result;
+    if (unpack(child.said, result)) return result;
+    const bool late = WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF;
     result = {};
     result.seed = child.job->seed;
     result.failed = true;
     result.check = late ? "a seed's run ends" : "a seed's run does not crash the simulator";
-    result.what = late
-                      ? fmt::format("still running after {} s", options_.seed_limit.count())
-                      : fmt::format("its process ended with {} {}", WIFSIGNALED(status) ? "signal" : "status",
-                                    WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    result.what =
+        late ? fmt::format("still running after {} ms of processor time", options_.seed_limit.count())
+             : fmt::format("its process ended with {} {}", WIFSIGNALED(status) ? "signal" : "status",
+                           WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
     return result;
   }
 

@@ -17,7 +17,8 @@ struct Job {
 
 struct RunnerOptions {
   std::size_t processes = 1;
-  std::chrono::seconds seed_limit{60};  // of wall-clock time
+  // Of processor time, so that a busy machine fails no seed.
+  std::chrono::milliseconds seed_limit{60'000};
 };
 
 // In the order in which they end. `ended` answers whether to go on; if not, what runs is stopped.

@@ -49,6 +49,16 @@ TEST(SimSmoke, SeedsThatOnceFailedKeepAllPromises) {
   EXPECT_EQ(run_all(jobs).seeds(), jobs.size());
 }
 
+TEST(SimSmoke, ASeedThatComputesForTooLongFails) {
+  std::string check;
+  run_jobs({{240633429756979, {}}}, {.seed_limit = std::chrono::milliseconds(1)},
+           [&](const RunResult& result, const Restrictions&) {
+             check = result.check;
+             return true;
+           });
+  EXPECT_EQ(check, "a seed's run ends");
+}
+
 TEST(SimSmoke, ASeedRunTwiceGivesTheSameTrace) {
   make_checks_throw();
   std::set<std::uint64_t> hashes;
