@@ -117,10 +117,16 @@ endfunction()
 # Left out with sanitizers are pure parts that run inside the simulator there (sim_smoke), and whole processes.
 #
 # `SHARDS 3` splits a test that mostly waits into three that run side by side: raft_1 to raft_3.
+#
+# `OPTIMIZED` is for a test that mostly computes. Otherwise even the libraries run slowly in it: of each template that
+# both use, the linker takes the test's copy.
 function(vow_test name)
-  cmake_parse_arguments(ARG "" "SHARDS" "SOURCES;DEPENDS;LINKS;LABELS" ${ARGN})
+  cmake_parse_arguments(ARG "OPTIMIZED" "SHARDS" "SOURCES;DEPENDS;LINKS;LABELS" ${ARGN})
   vow_test_program(${name}_test SOURCES ${ARG_SOURCES} DEPENDS ${ARG_DEPENDS}
     LINKS ${ARG_LINKS} GTest::gmock GTest::gtest_main)
+  if(ARG_OPTIMIZED)
+    target_compile_options(${name}_test PRIVATE -O1 $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
+  endif()
   if(ARG_SHARDS)
     vow_add_shards(${name} ${ARG_SHARDS} "${ARG_LABELS}" ${name}_test)
   else()

@@ -1,4 +1,4 @@
-vow_test(delivery
+vow_test(delivery OPTIMIZED
   SOURCES
     backoff_test.cc balancing_test.cc delivery_bounds_test.cc delivery_choice_test.cc delivery_failure_test.cc
     delivery_model_test.cc delivery_test.cc delivery_world.cc

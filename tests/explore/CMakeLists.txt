@@ -6,5 +6,5 @@ vow_library(explorer SIMULATES
 add_executable(vow_explore main.cc)
 target_link_libraries(vow_explore PRIVATE vow_explorer_planted)
 
-vow_test(explore SOURCES laws_test.cc memory_test.cc explore_test.cc DEPENDS explorer_planted)
+vow_test(explore OPTIMIZED SOURCES laws_test.cc memory_test.cc explore_test.cc DEPENDS explorer_planted)
 vow_test(explore_plants SOURCES planted_test.cc DEPENDS explorer_planted)

@@ -19,6 +19,7 @@ vow_test(sim_parts
     linearizability_test.cc machine_clock_test.cc network_test.cc plants_test.cc register_machine_test.cc
   DEPENDS simulator_planted)
 vow_test(sim_smoke SOURCES smoke_test.cc DEPENDS simulator_planted LABELS asan)
+set_tests_properties(sim_smoke PROPERTIES COST 100) # it begins first: with sanitizers it takes longest
 vow_test(plants SOURCES planted_test.cc DEPENDS simulator_planted LABELS slow)
 add_test(NAME sim COMMAND vow_sim --seeds 200 --jobs 2)
 set_tests_properties(sim PROPERTIES LABELS slow)
