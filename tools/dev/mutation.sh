@@ -47,10 +47,11 @@ mutate_in_copy() { # NUMBER COPIES
 }
 
 # What is tracked, and what is new and not ignored; builds stay from one time to the next.
+# All files get a new time, or the last mistake of the time before would stay compiled.
 make_copy() { # COPY
   mkdir -p "$1"
   find "$1" -mindepth 1 -maxdepth 1 ! -name build -exec rm -rf {} +
-  git ls-files -z --cached --others --exclude-standard | tar --null --files-from - --ignore-failed-read -c 2>/dev/null | tar -x -C "$1"
+  git ls-files -z --cached --others --exclude-standard | tar --null --files-from - --ignore-failed-read -c 2>/dev/null | tar -x --touch -C "$1"
   quietly "configuring a copy" "$1/configure.log" cmake -S "$1" --preset release
 }
 
@@ -83,10 +84,14 @@ mutate_file() { # COPY FILE SECONDS
     [ "$(programs_of "$copy" "$tests")" != "$as_it_is" ] || continue
     tried=$((tried + 1))
     ! try_tests "$copy" "$tests" "$limit" || missed+=("$(changed_line "$PWD/$file" "$mutant")")
-  done < <(find "$mutants" -type f | sort -V | shuf --random-source=<(yes "$seed"))
+  done < <(find "$mutants" -type f | sort -V | shuffled "$seed")
   cp "$PWD/$file" "$copy/$file"
   printf '%s: %d mistakes, %d not noticed by %s\n' "$file" "$tried" "${#missed[@]}" "$tests"
   ((${#missed[@]} == 0)) || printf '  %s\n' "${missed[@]}"
+}
+
+shuffled() { # SEED, lines on standard input
+  awk -v seed="$1" 'BEGIN { srand(seed) } { printf "%09d %s\n", rand() * 1e9, $0 }' | sort | cut -d ' ' -f 2-
 }
 
 changed_line() { # FILE MUTANT
