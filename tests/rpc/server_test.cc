@@ -450,6 +450,13 @@ TEST(Server, ServesGeneratedProcessors) {
   hostile.send(crafted_call("deliver", list_head(100'000'000)));
   EXPECT_TRUE(hostile.is_closed_within(10s));
   EXPECT_THAT(lines.all(), SizeIs(1));
+
+  // This call is well-formed, so only the limit can refuse it.
+  wire::peer::Peer_deliver_args too_long;
+  too_long.frame = std::string(101, '0');
+  RawSocket greedy = RawSocket::connect(port);
+  greedy.send(std::string(CallFrame::encode("deliver", too_long).bytes()));
+  EXPECT_TRUE(greedy.is_closed_within(10s));
   expect_each_call_gets_its_answer();
 }
 
