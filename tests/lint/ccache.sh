@@ -9,10 +9,11 @@ if command -v ccache >/dev/null; then
 fi
 
 # A g++ for the commands that pages show. They compile and link at once, which ccache would not remember.
+compiler=$(command -v "$compiler") # If it is named g++, CMake must still find the real one.
 mkdir .bin
 cat >.bin/g++ <<END
 #!/usr/bin/env bash
-exec "$root/tests/lint/compile_then_link" ${CMAKE_CXX_COMPILER_LAUNCHER:-env} "$(command -v "$compiler")" "\$@"
+exec "$root/tests/lint/compile_then_link" ${CMAKE_CXX_COMPILER_LAUNCHER:-env} "$compiler" "\$@"
 END
 chmod +x .bin/g++
 ln -s g++ .bin/c++
