@@ -46,9 +46,14 @@ bool unpack(std::string_view bytes, RunResult& result) {
   return true;
 }
 
-[[noreturn]] void run_in_child(const Job& job, std::chrono::milliseconds limit, int out) {
+void end_process_after(int clock, std::chrono::milliseconds limit) {
   const itimerval timer{{}, {limit.count() / 1000, limit.count() % 1000 * 1000}};
-  setitimer(ITIMER_PROF, &timer, nullptr);  // its signal ends the process
+  setitimer(clock, &timer, nullptr);
+}
+
+[[noreturn]] void run_in_child(const Job& job, const RunnerOptions& options, int out) {
+  end_process_after(ITIMER_PROF, options.seed_limit);
+  end_process_after(ITIMER_REAL, options.wall_clock_limit);
   const std::string packed = pack(run_seed(job.seed, job.restrictions));
   for (std::size_t done = 0; done < packed.size();) {
     const ssize_t n = write(out, packed.data() + done, packed.size() - done);
@@ -100,7 +105,7 @@ class Runner {
     VOW_CHECK(pid >= 0, "no process: {}", std::strerror(errno));
     if (pid == 0) {
       close(ends[0]);
-      run_in_child(job, options_.seed_limit, ends[1]);
+      run_in_child(job, options_, ends[1]);
     }
     close(ends[1]);
     children_[ends[0]] = {pid, &job, {}};
@@ -133,15 +138,16 @@ class Runner {
     close(pipe);
     RunResult result;
     if (unpack(child.said, result)) return result;
-    const bool late = WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF;
+    const bool late = WIFSIGNALED(status) && (WTERMSIG(status) == SIGPROF || WTERMSIG(status) == SIGALRM);
     result = {};
     result.seed = child.job->seed;
     result.failed = true;
     result.check = late ? "a seed's run ends" : "a seed's run does not crash the simulator";
-    result.what =
-        late ? fmt::format("still running after {} ms of processor time", options_.seed_limit.count())
-             : fmt::format("its process ended with {} {}", WIFSIGNALED(status) ? "signal" : "status",
-                           WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    result.what = late
+                      ? fmt::format("still running after {} ms of processor time or {} ms in all",
+                                    options_.seed_limit.count(), options_.wall_clock_limit.count())
+                      : fmt::format("its process ended with {} {}", WIFSIGNALED(status) ? "signal" : "status",
+                                    WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
     return result;
   }
 

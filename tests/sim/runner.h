@@ -19,6 +19,8 @@ struct RunnerOptions {
   std::size_t processes = 1;
   // Of processor time, so that a busy machine fails no seed.
   std::chrono::milliseconds seed_limit{60'000};
+  // For a seed that blocks.
+  std::chrono::milliseconds wall_clock_limit{600'000};
 };
 
 // In the order in which they end. `ended` answers whether to go on; if not, what runs is stopped.

@@ -49,14 +49,17 @@ TEST(SimSmoke, SeedsThatOnceFailedKeepAllPromises) {
   EXPECT_EQ(run_all(jobs).seeds(), jobs.size());
 }
 
-TEST(SimSmoke, ASeedThatComputesForTooLongFails) {
-  std::string check;
-  run_jobs({{240633429756979, {}}}, {.seed_limit = std::chrono::milliseconds(1)},
-           [&](const RunResult& result, const Restrictions&) {
-             check = result.check;
-             return true;
-           });
-  EXPECT_EQ(check, "a seed's run ends");
+TEST(SimSmoke, ASeedThatTakesTooLongByEitherClockFails) {
+  constexpr std::chrono::milliseconds moment(1);
+  for (const auto& options :
+       {RunnerOptions{.seed_limit = moment}, RunnerOptions{.wall_clock_limit = moment}}) {
+    std::string check;
+    run_jobs({{240633429756979, {}}}, options, [&](const RunResult& result, const Restrictions&) {
+      check = result.check;
+      return true;
+    });
+    EXPECT_EQ(check, "a seed's run ends");
+  }
 }
 
 TEST(SimSmoke, ASeedRunTwiceGivesTheSameTrace) {
