@@ -10,12 +10,12 @@ vow_test_program(sdk_matrix_test
 target_compile_definitions(sdk_matrix_test PRIVATE VOW_ACTOR="$<TARGET_FILE:matrix_actor>")
 add_dependencies(sdk_matrix_test matrix_actor)
 
-# Each database beside the others, a selection of cases always and all of them where there is time.
+# Each database and mode beside the others, a selection of cases always and all of them where there is time.
 foreach(database postgres mysql sqlite)
-  vow_add_shards(sdk_matrix_${database} 1 slow sdk_matrix_test --gtest_filter=*/${database})
-  add_test(NAME sdk_matrix_${database}_all COMMAND sdk_matrix_test --gtest_filter=*/${database}
+  vow_add_shards(sdk_matrix_${database} 3 slow sdk_matrix_test --gtest_filter=*/${database}_*)
+  add_test(NAME sdk_matrix_${database}_all COMMAND sdk_matrix_test --gtest_filter=*/${database}_*
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
   set_tests_properties(sdk_matrix_${database}_all PROPERTIES LABELS full ENVIRONMENT VOW_MATRIX=all)
 endforeach()
 set(VOW_TEST_ENVIRONMENT VOW_MATRIX=all)
-vow_test_on_mysql(sdk_matrix 1 full sdk_matrix_test --gtest_filter=*/mysql)
+vow_test_on_mysql(sdk_matrix 1 full sdk_matrix_test --gtest_filter=*/mysql_*)

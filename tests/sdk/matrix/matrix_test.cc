@@ -9,6 +9,7 @@
 // whose description has that text; with VOW_ACTOR_LOG the processes say what they do.
 #include <cstdlib>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include <gmock/gmock.h>
@@ -26,6 +27,8 @@ using Clock = std::chrono::steady_clock;
 
 enum class Victim : std::uint8_t { initiator, participant, leader, database };
 constexpr const char* victim_names[] = {"the initiator", "the participant", "the leader", "the database"};
+
+const std::vector<std::string> modes{"xa", "tcc", "hooks"};
 
 struct Point {
   Side side;
@@ -65,7 +68,6 @@ std::vector<Point> all_points() {
 
 std::vector<Case> all_cases(bool has_server, bool everything) {
   const std::vector<Point> points = all_points();
-  const std::vector<std::string> modes{"xa", "tcc", "hooks"};
   const std::size_t victims = has_server ? 4 : 3;
   std::vector<Case> all;
   const auto kill = [&](std::size_t point, std::size_t victim) {
@@ -89,7 +91,7 @@ std::vector<Case> all_cases(bool has_server, bool everything) {
   return all;
 }
 
-class Matrix : public ::testing::TestWithParam<const char*> {
+class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::string>> {
  protected:
   using Words = std::vector<std::string>;
 
@@ -211,7 +213,9 @@ class Matrix : public ::testing::TestWithParam<const char*> {
   }
 
   static inline int number_ = 0;
-  const std::unique_ptr<Stage> stage_ = Stage::make(GetParam());
+  const std::string database_ = std::get<0>(GetParam());
+  const std::string mode_ = std::get<1>(GetParam());
+  const std::unique_ptr<Stage> stage_ = Stage::make(database_);
   std::unique_ptr<Actor> initiator_;
   std::unique_ptr<Actor> participant_;
   int kills_ = 0;
@@ -220,7 +224,8 @@ class Matrix : public ::testing::TestWithParam<const char*> {
 
 TEST_P(Matrix, AllAgreeWhoeverIsKilled) {
   const bool everything = std::getenv("VOW_MATRIX") != nullptr;
-  const std::vector<Case> cases = all_cases(std::string(GetParam()) != "sqlite", everything);
+  std::vector<Case> cases = all_cases(database_ != "sqlite", everything);
+  std::erase_if(cases, [&](const Case& each) { return each.mode != mode_; });
   const char* const only = std::getenv("VOW_MATRIX_CASE");  // a part of its description
   for (const Case& each : cases) {
     if (only != nullptr && describe(each).find(only) == std::string::npos) continue;
@@ -238,8 +243,10 @@ TEST_P(Matrix, AllAgreeWhoeverIsKilled) {
   EXPECT_LT(committed_, static_cast<int>(cases.size())) << "no kill came early enough";
 }
 
-INSTANTIATE_TEST_SUITE_P(On, Matrix, ::testing::Values("postgres", "mysql", "sqlite"),
-                         [](const auto& of) { return std::string(of.param); });
+INSTANTIATE_TEST_SUITE_P(On, Matrix,
+                         ::testing::Combine(::testing::Values("postgres", "mysql", "sqlite"),
+                                            ::testing::ValuesIn(modes)),
+                         [](const auto& of) { return std::get<0>(of.param) + "_" + std::get<1>(of.param); });
 
 }  // namespace
 }  // namespace vow::sdk
