@@ -75,6 +75,14 @@ TEST_F(TheDecisions, OfAnAdoptedIncarnationCount) {
 TEST_F(TheDecisions, CannotBeFoundedAsAnotherCell) {
   make_checks_throw();
   EXPECT_THROW(decisions.found(cell + 1, incarnation), CheckFailed);
+  EXPECT_THROW(decisions.found(cell - 1, incarnation), CheckFailed);
+}
+
+TEST_F(TheDecisions, CannotBeFoundedWithoutACellOrAnIncarnation) {
+  make_checks_throw();
+  EXPECT_THROW(Decisions().found(0, 1), CheckFailed);
+  EXPECT_THROW(Decisions().found(1, 0), CheckFailed);
+  EXPECT_NO_THROW(Decisions().found(1, 1));
 }
 
 TEST_F(TheDecisions, NothingIsOursBeforeTheCellIsFounded) {
@@ -114,8 +122,8 @@ TEST_F(TheDecisions, FinishedOnesStayUntilTheirDeadlineAndAGraceHavePassed) {
   (void)decide(xid_of());
   finish(xid_of());
   EXPECT_EQ(decisions.unfinished(), 0u);
-  EXPECT_FALSE(decisions.has_droppable(deadline_ms + 60'000));
-  advance(deadline_ms + 60'000);
+  EXPECT_FALSE(decisions.has_droppable(grace_past_ms - 1));
+  advance(grace_past_ms - 1);
   EXPECT_NE(decisions.find(xid_of()), nullptr);
   EXPECT_TRUE(decisions.has_droppable(grace_past_ms));
   advance(grace_past_ms);
@@ -159,9 +167,7 @@ TEST_F(TheDecisions, OneAdvanceDropsABoundedNumberTheFirstToFinishFirst) {
   EXPECT_EQ(decisions.advances_due(grace_past_ms, 2), 2u);
   EXPECT_EQ(decisions.advances_due(grace_past_ms - 2'000, 100), 0u);
   advance(grace_past_ms);
-  const std::size_t dropped = many - decisions.size();
-  EXPECT_GT(dropped, 1'000u);
-  EXPECT_LT(dropped, 5'000u);
+  EXPECT_EQ(many - decisions.size(), 4'096u) << "replicas of every version must drop the same ones";
   EXPECT_TRUE(decisions.has_bit(xid_of(many - 1)));
   EXPECT_FALSE(decisions.has_bit(xid_of(0)));
   while (decisions.has_droppable(grace_past_ms)) advance(grace_past_ms);

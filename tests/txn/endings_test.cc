@@ -72,6 +72,41 @@ TEST_F(ARollback, KeepsItsFirstReason) {
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::vote_refused));
 }
 
+TEST_F(ARollback, FollowsADecisionThatItsSagaRefuses) {
+  (void)leader.vote(prep("a"));
+  (void)leader.commit({prep("a")});
+  leader.table.refused(leader.xid);
+  EXPECT_EQ(leader.outcome(), rolled_back(Reason::step_not_wanted, 1));
+  const auto instruct = leader.output().instruct;
+  ASSERT_THAT(instruct, SizeIs(1));
+  EXPECT_EQ(instruct[0].action, Action::rollback);
+}
+
+// --- what must never happen stops the node
+
+TEST(ALeader, StopsAtADecisionThatItDidNotPropose) {
+  make_checks_throw();
+  Leader leader;
+  const auto expect_stop = [&] {
+    EXPECT_THROW(leader.table.decided(leader.xid), CheckFailed) << leader.state();
+    EXPECT_THROW(leader.table.refused(leader.xid), CheckFailed) << leader.state();
+  };
+  expect_stop();
+  (void)leader.vote(prep("a"));
+  expect_stop();
+  (void)leader.rollback();
+  expect_stop();
+}
+
+TEST(ALeader, NoticesATransactionThatIsRolledBackHereAndCommittedOnRecord) {
+  make_checks_throw();
+  Leader leader;
+  (void)leader.rollback();
+  (void)leader.decisions.decide(decide_of(leader.xid, {prep("a")}), Term(term));
+  EXPECT_THROW(leader.table.check_invariants(), CheckFailed);
+  leader.time_is(well_past_ms);  // drops the mark, because the invariants are checked again at the end
+}
+
 // --- questions
 
 class AQuestion : public ARollback {};

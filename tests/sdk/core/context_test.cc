@@ -35,8 +35,25 @@ TEST(Context, SaysWhereTheTransactionHasWorkWhateverItIsCalled) {
 }
 
 TEST(Context, IsFoundInHeadersOfAnyCase) {
+  EXPECT_TRUE(is_header("@AZ[az", "@az[az"));
   EXPECT_EQ(context_of({{"Vow-Context", encode(Context{xid, 1})}}), (Context{xid, 1}));
   EXPECT_EQ(context_of({{"vow-contexts", encode(Context{xid, 1})}}), std::nullopt);
+}
+
+TEST(Context, IsFoundAmongOtherHeaders) {
+  EXPECT_EQ(context_of({{"accept", "*/*"}, {"vow-context", encode(Context{xid, 1})}, {"x-id", "7"}}),
+            (Context{xid, 1}));
+}
+
+TEST(Context, IsReadUpToEachLimitAndNotBeyond) {
+  const Context largest{xid, 1, txn::Xid::begin_ms_max, std::vector(resources_max, std::string(64, 'a'))};
+  EXPECT_EQ(parse_context(encode(largest)), largest);
+  EXPECT_EQ(parse_context(encode(largest) + ",b"), std::nullopt);
+  Context more = largest;
+  more.works_in.emplace_back("b");
+  EXPECT_EQ(encode(more), encode(largest)) << "it is written so that it can be read";
+  ++more.begun_ms;
+  EXPECT_EQ(parse_context(encode(more)), std::nullopt);
 }
 
 TEST(Context, OfAnotherVersionOrFormIsRefused) {
@@ -54,6 +71,12 @@ TEST(Branches, AreReadAsTheyWereWritten) {
       branches.push_back({xid, "b" + std::to_string(i), txn::nonce_max - i});
     EXPECT_EQ(parse_branches(encode(branches), xid), branches);
   }
+}
+
+TEST(Branches, AreAThousandAtMost) {
+  const std::vector<preparation> most(1'000, {xid, "b", 1});
+  EXPECT_EQ(parse_branches(encode(most), xid), most);
+  EXPECT_EQ(parse_branches(encode(most) + ",1.b.1", xid), std::nullopt);
 }
 
 TEST(Branches, ThatAreSharedHaveNoNonceYet) {

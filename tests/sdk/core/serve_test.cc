@@ -137,6 +137,18 @@ TEST_F(ServeTest, BothRollBackIfTheCallerThrows) {
   expect_orders(0);
 }
 
+TEST_F(ServeTest, TheServiceRollsBackWhileTheCallerWaitsForItsOwnDatabase) {
+  tx in = shop_.begin("order", {.timeout = 5min});
+  order(in, [&](const headers& request) { return pay(request).headers; });
+  ASSERT_EQ(account_shelf_.prepared(), 1u);
+  bool was_first = false;
+  order_shelf_.fails([&](Shelf::Step, const std::string&) {
+    was_first = eventually([&] { return account_shelf_.prepared() == 0; });
+  });
+  shop_.rollback(in);
+  EXPECT_TRUE(was_first);
+}
+
 TEST_F(ServeTest, BothRollBackIfTheServiceThrows) {
   account_shelf_.fails([](Shelf::Step step, const std::string&) {
     if (step == Shelf::Step::work) throw std::runtime_error("no such account");
