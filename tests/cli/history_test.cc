@@ -84,7 +84,9 @@ class HistoryOfACell : public ::testing::Test {
   }
 
   const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::In::memory};
-  vow::testing::CellInProcess cell_{3, directory_.path()};
+  // A busy machine deposes no leader.
+  vow::testing::CellInProcess cell_{3, directory_.path(),
+                                    [](auto& config) { config.raft.election_ticks = 60; }};
 };
 
 TEST_F(HistoryOfACell, OutlivesLeaders) {

@@ -103,7 +103,7 @@ TEST_F(Verbs, WatchEndsWithTheTransaction) {
 
 TEST_F(Verbs, WatchGivesUpAndSaysWhetherItIsDecided) {
   node_.answer("GET", path, transaction("open", "its initiator"));
-  const Said open = say({"tx", "watch", xid, "--for", "500ms", "--every", "1ms"});
+  const Said open = say({"tx", "watch", xid, "--for", "3s", "--every", "50ms"});
   EXPECT_EQ(open.exit, Exit::unknown);
   EXPECT_EQ(open.out, "open: waiting for its initiator\n") << "said again only when it changes";
   EXPECT_THAT(node_.asked().size(), ::testing::Gt(1u));

@@ -16,6 +16,7 @@
 #include "storage/sqlite_log_store.h"
 #include "tests/node/journal_machine.h"
 #include "tests/peers/host.h"
+#include "tests/support/eventually.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::discovery {
@@ -189,10 +190,13 @@ class PeerCluster : public ::testing::Test {
   }
   // All that was done is everywhere, in the same order.
   void expect_agreement() {
-    std::vector<std::string> expected = member(leader()).journal();
-    std::vector<std::string> once = expected;
-    once.erase(std::unique(once.begin(), once.end()), once.end());
-    ASSERT_EQ(once.size(), submitted_);
+    std::vector<std::string> expected;
+    // A leader that was just deposed may not know that yet, nor the last commands.
+    ASSERT_TRUE(eventually([&] {
+      std::vector<std::string> once = expected = member(leader()).journal();
+      once.erase(std::unique(once.begin(), once.end()), once.end());
+      return once.size() == submitted_;
+    }));
     for (std::size_t i = 0; i < members_.size(); ++i) {
       ASSERT_TRUE(member(i).host().wait([&] { return member(i).journal() == expected; }))
           << "at member " << i;

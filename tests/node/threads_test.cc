@@ -14,6 +14,7 @@
 #include "storage/posix_disk.h"
 #include "storage/sqlite_log_store.h"
 #include "tests/node/journal_machine.h"
+#include "tests/support/eventually.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::node {
@@ -141,19 +142,17 @@ TEST_F(Threads, CommandsAreCommittedAndReachEveryNode) {
     expected.push_back("command " + std::to_string(i));
     EXPECT_EQ(submit(expected.back()).answer, std::to_string(i + 1));
   }
-  for (auto& [id, server] : servers_) {
-    const auto end = std::chrono::steady_clock::now() + patience;
-    while (server->journal() != expected && std::chrono::steady_clock::now() < end) std::this_thread::yield();
-    EXPECT_EQ(server->journal(), expected) << "at node " << id.value();
-    EXPECT_GT(server->ask<Index>([](Node& node) { return node.snapshot().index; }), Index(0));
+  for (auto& [id, each] : servers_) {
+    Server& server = *each;
+    EXPECT_TRUE(eventually([&] { return server.journal() == expected; })) << "at node " << id.value();
+    EXPECT_TRUE(eventually(
+        [&] { return server.ask<bool>([](Node& node) { return node.snapshot().index > Index(0); }); }));
   }
 }
 
 TEST_F(Threads, ConcurrentCommandsShareEntries) {
   (void)submit("first");
-  const NodeId leader =
-      servers_.at(NodeId(1))->ask<NodeId>([](Node& n) { return n.raft().leadership().leader; });
-  Server& server = *servers_.at(leader);
+  Server& server = leader();
   std::atomic<int> done = 0;
   std::promise<void> all_done;
   constexpr int commands = 1000;

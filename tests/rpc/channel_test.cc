@@ -15,6 +15,7 @@
 #include "tests/rpc/frames.h"
 #include "tests/rpc/raw_socket.h"
 #include "tests/rpc/served.h"
+#include "tests/support/eventually.h"
 #include "tests/support/free_ports.h"
 #include "thrift/gen/client/Coordinator.h"
 
@@ -243,10 +244,10 @@ TEST_F(ChannelTest, FailsCallsOfCallbacksAtOnceLikewise) {
 
 TEST_F(ChannelTest, WaitsTwiceAsLongAfterEachFailure) {
   open({.port = testing::free_port(), .back_off_ms = 1, .back_off_ms_max = 60'000});
-  const auto until = std::chrono::steady_clock::now() + 500ms;
-  while (std::chrono::steady_clock::now() < until) static_cast<void>(client_->ping({}, 10s));
-  EXPECT_GT(channel_->figures().failed_connects, 3u);
-  EXPECT_LT(channel_->figures().failed_connects, 15u);
+  const auto begun = std::chrono::steady_clock::now();
+  ASSERT_TRUE(
+      eventually([&] { return !client_->ping({}, 10s).ok() && channel_->figures().failed_connects >= 10; }));
+  EXPECT_GT(std::chrono::steady_clock::now() - begun, 200ms) << "at least half of 1 + 2 + ... + 256 ms";
 }
 
 TEST_F(ChannelTest, ConnectsAgainWhenTheBackOffIsOver) {

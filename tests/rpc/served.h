@@ -14,20 +14,12 @@
 #include "coordinator/rpc/channel.h"
 #include "coordinator/rpc/client.h"
 #include "coordinator/rpc/handler.h"
+#include "tests/support/eventually.h"
 #include "tests/support/scripted_coordinator.h"
 
 namespace vow::rpc {
 
 using namespace std::chrono_literals;  // NOLINT(google-build-using-namespace): tests speak of time all along
-
-inline bool eventually(const std::function<bool()>& holds, std::chrono::milliseconds within = 10s) {
-  const auto until = std::chrono::steady_clock::now() + within;
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > until) return false;
-    std::this_thread::yield();
-  }
-  return true;
-}
 
 // The lines that a server logs.
 class Lines {

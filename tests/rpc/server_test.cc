@@ -234,7 +234,7 @@ TEST(Server, StopsReadingAConnectionWithTooManyCallsInFlight) {
                   network::FrameCutter::Status::fed);
         return answers == 1000;
       },
-      4s));
+      0ms, 4s));
   EXPECT_EQ(answers, 1000u);
 }
 
@@ -354,13 +354,11 @@ TEST(Server, BoundsUntakenAnswersOfAllConnectionsTogether) {
   std::vector<Deaf> deaf;
   for (int i = 0; i < 10; ++i) deaf.emplace_back(served.port);
   std::uint64_t unsent = 0;
-  EXPECT_TRUE(eventually(
-      [&] {
-        for (Deaf& each : deaf) each.push();
-        unsent = std::max(unsent, served.server->figures().unsent_bytes);
-        return served.server->figures().dropped >= 3;
-      },
-      30s));
+  EXPECT_TRUE(eventually([&] {
+    for (Deaf& each : deaf) each.push();
+    unsent = std::max(unsent, served.server->figures().unsent_bytes);
+    return served.server->figures().dropped >= 3;
+  }));
   EXPECT_LT(unsent, options.unsent_bytes_max_total + 4 * options.unsent_bytes_max);
   EXPECT_THAT(served.lines.all(), Contains(HasSubstr("answers that are not taken")));
   expect_honest_clients_served(served);

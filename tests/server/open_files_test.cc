@@ -11,6 +11,7 @@
 
 #include "coordinator/cli/config.h"
 #include "coordinator/server/node_process.h"
+#include "tests/support/eventually.h"
 #include "tests/support/no_file_left.h"
 #include "tests/support/temporary_directory.h"
 
@@ -70,14 +71,6 @@ class NodeWithoutFiles : public ::testing::Test {
     return static_cast<int>(std::count_if(lines_.begin(), lines_.end(), [&](const std::string& line) {
       return line.find(words) != std::string::npos;
     }));
-  }
-  static bool eventually(const std::function<bool()>& holds) {
-    for (const auto until = std::chrono::steady_clock::now() + 30s;
-         std::chrono::steady_clock::now() < until;) {
-      if (holds()) return true;
-      std::this_thread::yield();
-    }
-    return false;
   }
 
   const testing::TemporaryDirectory directory_;

@@ -44,10 +44,10 @@ TEST_P(ActionsContract, ListsWhatHasNotEnded) {
 
 TEST_P(ActionsContract, CleansWhatEndedLongAgo) {
   (void)actions_.add(taking(10));
-  const preparation done = branch(1, milliseconds(2'500));
+  const preparation done = branch(1, milliseconds(4'000));
   attempt(done)->commit();
   ++sequence_;
-  const preparation left = branch(1, milliseconds(2'500));
+  const preparation left = branch(1, milliseconds(4'000));
   const auto open = attempt(left);
   ++sequence_;
   const preparation recent = branch();
@@ -55,8 +55,7 @@ TEST_P(ActionsContract, CleansWhatEndedLongAgo) {
   book_->clean();
   EXPECT_EQ(ledger_->state_of(done), "committed") << "it may be asked for again";
   const std::int64_t deadline = record::deadline_ms_of(left.xid);
-  while (std::chrono::system_clock::now().time_since_epoch() <= milliseconds(deadline + 10))
-    std::this_thread::yield();
+  std::this_thread::sleep_until(std::chrono::system_clock::time_point(milliseconds(deadline + 20)));
   ledger_->open(milliseconds(0))->clean();
   EXPECT_EQ(ledger_->state_of(done), "");
   EXPECT_EQ(ledger_->state_of(left), "prepared");

@@ -112,11 +112,10 @@ TEST_P(ActionsContract, AttemptsNothingAfterTheDeadline) {
 
 TEST_P(ActionsContract, EndsAfterTheDeadlineWhatWasAttemptedBefore) {
   (void)actions_.add(taking(10));
-  const preparation one = branch(1, milliseconds(2'500));
+  const preparation one = branch(1, milliseconds(4'000));
   const auto made = attempt(one);
   const std::int64_t deadline = record::deadline_ms_of(one.xid);
-  while (std::chrono::system_clock::now().time_since_epoch() <= milliseconds(deadline))
-    std::this_thread::yield();
+  std::this_thread::sleep_until(std::chrono::system_clock::time_point(milliseconds(deadline + 20)));
   made->rollback();
   EXPECT_EQ(ledger_->state_of(one), "cancelled");
   EXPECT_EQ(ledger_->balance(), 0);

@@ -45,7 +45,7 @@ TEST(NewerCoordinator, GetsNothingElseThanWhatItAsksFor) {
     };
     client process(options);
     const ShelfResource stock(process, "stock-db", shelf);
-    EXPECT_TRUE(rpc::eventually([&] { return refusals >= 2; }));
+    EXPECT_TRUE(eventually([&] { return refusals >= 2; }));
   }
   EXPECT_EQ(shelf.prepared(), 1u) << "neither committed nor rolled back";
 }

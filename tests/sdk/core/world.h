@@ -10,20 +10,12 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/cell_in_process.h"
+#include "tests/support/eventually.h"
 #include "tests/support/temporary_directory.h"
 
 #include "vow/client.h"
 
 namespace vow::sdk {
-
-inline bool eventually(const std::function<bool()>& holds) {
-  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(30);
-  while (std::chrono::steady_clock::now() < until) {
-    if (holds()) return true;
-    std::this_thread::yield();
-  }
-  return false;
-}
 
 class World : public ::testing::Test {
  protected:

@@ -18,7 +18,6 @@
 namespace vow::poco {
 namespace {
 
-using sdk::eventually;
 using testing::Relay;
 
 // --- the shop

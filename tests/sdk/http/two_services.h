@@ -33,10 +33,10 @@ class TwoServices : public sdk::World {
     return send(in, payments, post(), "ten coins");
   }
   void expect_orders(int times) {
-    EXPECT_TRUE(sdk::eventually([&] { return order_shelf_.prepared() + account_shelf_.prepared() == 0; }));
+    EXPECT_TRUE(eventually([&] { return order_shelf_.prepared() + account_shelf_.prepared() == 0; }));
     EXPECT_EQ(order_shelf_.stock("order"), times);
     EXPECT_EQ(account_shelf_.stock("money"), -10 * times);
-    EXPECT_TRUE(sdk::eventually([&] { return unfinished() == 0; }));
+    EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
   }
 
   sdk::Shelf order_shelf_;

@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "tests/sdk/core/shelf.h"
-#include "tests/sdk/testing/eventually.h"
+#include "tests/support/eventually.h"
 
 #include "vow/testing.h"
 
@@ -12,7 +12,6 @@ namespace vow::sdk {
 namespace {
 
 using namespace std::chrono_literals;
-using testing::eventually;
 using ::testing::HasSubstr;
 using testing::request;
 using ::testing::ThrowsMessage;

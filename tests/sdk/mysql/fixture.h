@@ -19,6 +19,7 @@
 #include "participant-sdk/mysql/errors.h"
 #include "participant-sdk/mysql/names.h"
 #include "participant-sdk/mysql/server.h"
+#include "tests/support/eventually.h"
 #include "tests/support/mysql_server.h"
 
 #include "vow/mysql.h"
@@ -26,16 +27,6 @@
 namespace vow::mysql {
 
 using namespace std::chrono_literals;
-
-inline bool eventually(const std::function<bool()>& holds, std::chrono::milliseconds every = 2ms,
-                       std::chrono::milliseconds within = 20s) {
-  const auto deadline = std::chrono::steady_clock::now() + within;
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::sleep_for(every);
-  }
-  return true;
-}
 
 // A server shows its transactions anew when nobody has looked at them for a tenth of a second.
 inline constexpr auto view_age = 150ms;

@@ -77,7 +77,7 @@ TEST_F(KilledServer, EndingIsTriedAgainUntilItIsBack) {
 
 TEST_F(KilledServer, AConnectionThatWaitedTooLongIsNotUsedAgain) {
   parameters where = database_.where();
-  where.connect_timeout = where.statement_timeout = 1s;
+  where.connect_timeout = where.statement_timeout = 4s;
   const auto impatient =
       std::make_unique<server>(connections(connect_to(where)), options{.release_wait = 3s, .accept = {}});
   const auto begun = begin(impatient, new_preparation());

@@ -30,6 +30,7 @@ class AcrossDatabasesTest : public World {
   // The older one has locked its row in the first database, and the younger in the second, before both go on to the
   // other. `step` gets true for the first database.
   void cross(const std::function<void(tx& in, bool is_one)>& step) {
+    connect(client_);
     std::latch both(2);
     std::atomic<int> runs_of_older{0};
     std::atomic<int> runs_of_younger{0};

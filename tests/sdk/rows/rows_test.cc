@@ -20,6 +20,7 @@ using ::testing::HasSubstr;
 template <class Database>
 class RowsTest : public World {
  protected:
+  RowsTest() { connect(client_); }
   int read(tx& in, const std::string& column) {
     return std::stoi(
         Database::ask(prices_->enlist(in), "select " + column + " from price where item = 'tea'"));

@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sdk/core/shelf.h"
-#include "tests/sdk/testing/eventually.h"
+#include "tests/support/eventually.h"
 
 #include "vow/testing.h"
 
