@@ -78,7 +78,8 @@ mutate_file() { # COPY FILE SECONDS
   fi
   limit=$((2 * (SECONDS - from) + 10))
   as_it_is=$(programs_of "$copy" "$tests")
-  while read -r mutant && ((tried < per_file && SECONDS < until)); do
+  # The last one must still have time to be compiled and tested.
+  while read -r mutant && ((tried < per_file && SECONDS < until && SECONDS + 20 + limit < deadline)); do
     cp "$mutant" "$copy/$file"
     build_tests_of "$copy" "$tests" || continue
     [ "$(programs_of "$copy" "$tests")" != "$as_it_is" ] || continue
