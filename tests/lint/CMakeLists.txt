@@ -9,7 +9,8 @@ endfunction()
 
 vow_lint(layering tools/lint/layering)
 vow_lint(layering_refuses tests/lint/layering_test)
-vow_lint(headers tools/lint/headers ${CMAKE_CXX_COMPILER})
+# The headers that users include. All of them take minutes: `.ci/run` and `./dev lint` check those.
+vow_lint(headers tools/lint/headers ${CMAKE_CXX_COMPILER} participant-sdk/include)
 vow_lint(headers_refuses tests/lint/headers_test ${CMAKE_CXX_COMPILER})
 vow_lint(product_has_no_plants tools/lint/product_has_no_plants ${CMAKE_BINARY_DIR})
 vow_lint(product_has_no_plants_refuses tests/lint/product_has_no_plants_test ${CMAKE_CXX_COMPILER})
@@ -21,6 +22,6 @@ vow_lint(faults tools/lint/faults)
 vow_lint(faults_refuses tests/lint/faults_test)
 vow_lint(dev tests/lint/dev_test)
 
-# Compiling every header once takes a while, and as many processes as there are processors.
+# Compiling each header by itself takes a while, and as many processes as there are processors.
 cmake_host_system_information(RESULT processors QUERY NUMBER_OF_LOGICAL_CORES)
 set_tests_properties(lint_headers PROPERTIES PROCESSORS ${processors} LABELS slow)
