@@ -34,11 +34,15 @@ class AcrossDatabasesTest : public World {
     std::latch both(2);
     std::atomic<int> runs_of_older{0};
     std::atomic<int> runs_of_younger{0};
+    std::atomic<bool> one_has_both{false};
     const auto work = [&](std::atomic<int>& runs, bool begins_with_one) {
       client_.run("cross", [&](tx& in) {
+        // PostgreSQL gives a freed row to a newcomer if the waiter is slow to wake: that would be a second deadlock.
+        EXPECT_TRUE(eventually([&] { return runs == 0 || one_has_both; }));
         step(in, begins_with_one);
         if (runs++ == 0) both.arrive_and_wait();
         step(in, !begins_with_one);
+        one_has_both = true;
       });
     };
     const auto begun = std::chrono::steady_clock::now();
