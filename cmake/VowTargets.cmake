@@ -135,6 +135,13 @@ function(vow_test name)
   endif()
 endfunction()
 
+# `vow_test_runs(shop_test VOW_BUYER buyer)` builds a program that a test starts, and gives the test its path as a macro.
+# Tests run in the root of the sources. The path begins there, so that ccache finds the test's objects in every clone.
+function(vow_test_runs test macro program)
+  add_dependencies(${test} ${program})
+  target_compile_definitions(${test} PRIVATE ${macro}="$<PATH:RELATIVE_PATH,$<TARGET_FILE:${program}>,${PROJECT_SOURCE_DIR}>")
+endfunction()
+
 # The cases of a program of GoogleTest, dealt out among so many tests. They begin first, as they take longest.
 # One that is dealt no case fails.
 function(vow_add_shards name shards labels)

@@ -48,7 +48,7 @@ TEST(Interface, HasACallForEachMethod) {
 
 // After a wanted change, VOW_REWRITE_DOCS=1 writes the page again.
 TEST(Interface, IsDescribedInDocs) {
-  const std::string path = std::string(VOW_SOURCE_DIR) + "/docs/openapi.json";
+  const std::string path = "docs/openapi.json";
   if (std::getenv("VOW_REWRITE_DOCS") != nullptr) std::ofstream(path) << openapi();
   std::stringstream page;
   page << std::ifstream(path).rdbuf();

@@ -17,7 +17,6 @@ vow_test(cli
     verbs_test.cc
   DEPENDS cli discovery test_support
   LABELS asan)
-target_compile_definitions(cli_test PRIVATE VOW_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 
 # Against a cell in the same process.
 vow_test(cli_cell
@@ -30,8 +29,7 @@ vow_test(cli_servers
   DEPENDS cli cell_in_process postgres_server mysql_server
   LABELS slow
   SHARDS 2)
-target_compile_definitions(cli_servers_test PRIVATE VOW_BUYER="$<TARGET_FILE:buyer>")
-add_dependencies(cli_servers_test buyer)
+vow_test_runs(cli_servers_test VOW_BUYER buyer)
 
 if(NOT VOW_SANITIZED)
   add_test(NAME cli_lock COMMAND tests/cli/lock_test $<TARGET_FILE:vow> WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})

@@ -24,16 +24,15 @@ std::string first_line_that_differs(const std::string& text, const std::string& 
 }
 
 void expect_page_holds(const std::string& path, const std::string& made) {
-  const std::string full = std::string(VOW_SOURCE_DIR) + "/" + path;
   std::stringstream content;
-  content << std::ifstream(full).rdbuf();
+  content << std::ifstream(path).rdbuf();
   const std::string page = content.str();
   const std::size_t begin = page.find('\n', page.find("<!-- begin: "));
   const std::size_t end = page.find("<!-- end -->");
   ASSERT_TRUE(begin < end && end != std::string::npos) << path << " has lost the marks of its made part";
   const std::string wanted = page.substr(0, begin + 1) + made + page.substr(end);
   if (std::getenv("VOW_REWRITE_DOCS") != nullptr)
-    std::ofstream(full) << wanted;
+    std::ofstream(path) << wanted;
   else if (page != wanted)
     ADD_FAILURE() << path << " is out of date: the code now says\n  " << first_line_that_differs(wanted, page)
                   << "\nwhere the page says\n  " << first_line_that_differs(page, wanted);

@@ -5,9 +5,7 @@ vow_test(raft
 vow_test(raft_script
   SOURCES script.cc script_test.cc script_world.cc
   DEPENDS raft)
-target_compile_definitions(raft_script_test PRIVATE VOW_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 
 vow_test(raft_script_planted
   SOURCES script.cc script_planted_test.cc script_world.cc
   DEPENDS raft_planted)
-target_compile_definitions(raft_script_planted_test PRIVATE VOW_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

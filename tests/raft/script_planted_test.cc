@@ -23,8 +23,7 @@ class PlantedScript : public testing::TestWithParam<Planted> {};
 
 std::string read(const std::string& name) {
   std::stringstream text;
-  text << std::ifstream(std::filesystem::path(VOW_SOURCE_DIR) / "tests/raft/scripts" / (name + ".txt"))
-              .rdbuf();
+  text << std::ifstream(std::filesystem::path("tests/raft/scripts") / (name + ".txt")).rdbuf();
   return text.str();
 }
 

@@ -14,7 +14,7 @@
 namespace vow::raft {
 namespace {
 
-std::filesystem::path scripts() { return std::filesystem::path(VOW_SOURCE_DIR) / "tests/raft/scripts"; }
+std::filesystem::path scripts() { return "tests/raft/scripts"; }
 
 std::vector<std::string> script_names() {
   std::vector<std::string> names;

@@ -183,7 +183,7 @@ class Story {
 };
 
 TEST(Histories, AreAsTheyAreWritten) {
-  const std::filesystem::path folder = std::filesystem::path(VOW_SOURCE_DIR) / "tests/saga/histories";
+  const std::filesystem::path folder = "tests/saga/histories";
   int seen = 0;
   for (const auto& file : std::filesystem::directory_iterator(folder)) {
     Story story;

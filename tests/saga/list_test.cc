@@ -41,16 +41,15 @@ TEST(SagaList, BecomesADefinition) {
 }
 
 TEST(SagaList, SaysWhatIsWrongAndWhere) {
-  expect_as_written(std::filesystem::path(VOW_SOURCE_DIR) / "tests/saga/bad_lists.txt",
-                    [](const std::string& line) {
-                      const auto parsed = json::parse_object(line);
-                      if (!parsed) return "  " + parsed.error() + "\n";
-                      const auto list = read_list(**parsed);
-                      std::string all;
-                      if (!list)
-                        for (const std::string& each : list.error()) all += "  " + each + "\n";
-                      return all.empty() ? std::string("  nothing\n") : all;
-                    });
+  expect_as_written("tests/saga/bad_lists.txt", [](const std::string& line) {
+    const auto parsed = json::parse_object(line);
+    if (!parsed) return "  " + parsed.error() + "\n";
+    const auto list = read_list(**parsed);
+    std::string all;
+    if (!list)
+      for (const std::string& each : list.error()) all += "  " + each + "\n";
+    return all.empty() ? std::string("  nothing\n") : all;
+  });
 }
 
 TEST(SagaInputs, HoldWhatIsKnownByThen) {

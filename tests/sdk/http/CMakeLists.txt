@@ -12,5 +12,4 @@ vow_test(sdk_charge_once
   DEPENDS sdk_poco sdk_postgres sdk_mysql sdk_sqlite cell_in_process postgres_server mysql_server
   LABELS slow
   SHARDS 3)
-target_compile_definitions(sdk_charge_once_test PRIVATE VOW_PAYMENTS="$<TARGET_FILE:payments_process>")
-add_dependencies(sdk_charge_once_test payments_process)
+vow_test_runs(sdk_charge_once_test VOW_PAYMENTS payments_process)

@@ -7,8 +7,7 @@ vow_test_program(sdk_matrix_test
   SOURCES matrix_test.cc stage.cc
   DEPENDS sdk_postgres sdk_mysql sdk_sqlite cell_in_process postgres_server mysql_server
   LINKS GTest::gmock GTest::gtest_main)
-target_compile_definitions(sdk_matrix_test PRIVATE VOW_ACTOR="$<TARGET_FILE:matrix_actor>")
-add_dependencies(sdk_matrix_test matrix_actor)
+vow_test_runs(sdk_matrix_test VOW_ACTOR matrix_actor)
 
 # Each database and mode beside the others, a selection of cases always and all of them where there is time.
 foreach(database postgres mysql sqlite)
