@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "coordinator/txn/xid.h"
 #include "tests/sdk/core/shelf.h"
 #include "tests/sdk/core/world.h"
 
@@ -138,14 +139,24 @@ TEST_F(ServeTest, BothRollBackIfTheCallerThrows) {
 }
 
 TEST_F(ServeTest, TheServiceRollsBackWhileTheCallerWaitsForItsOwnDatabase) {
-  tx in = shop_.begin("order", {.timeout = 5min});
-  order(in, [&](const headers& request) { return pay(request).headers; });
+  // A new resource makes the client open a new session, and between two sessions it cannot tell anybody early.
+  Shelf shelf;
+  client shop(options("another shop"));
+  const auto session = [&] { return txn::parse_xid(shop.begin("look").xid())->session; };
+  const auto without_resource = session();
+  ShelfResource orders(shop, "other-orders-db", shelf);
+  ASSERT_TRUE(eventually([&] { return session() != without_resource; }));
+
+  tx in = shop.begin("order", {.timeout = 5min});
+  orders.in(in).add("order", 1);
+  call paying = in.call();
+  paying.answered(pay(paying.headers()).headers);
   ASSERT_EQ(account_shelf_.prepared(), 1u);
   bool was_first = false;
-  order_shelf_.fails([&](Shelf::Step, const std::string&) {
+  shelf.fails([&](Shelf::Step, const std::string&) {
     was_first = eventually([&] { return account_shelf_.prepared() == 0; });
   });
-  shop_.rollback(in);
+  shop.rollback(in);
   EXPECT_TRUE(was_first);
 }
 
