@@ -87,8 +87,9 @@ class Shop {
   // Returns the xid, and the header of a call to the bank.
   std::string begin(const std::string& row) {
     open_ = client_.begin("purchase", {.completion_timeout = 100ms});
-    stock_.enlist(*open_).exec(change + row);
+    // In the customers' order: nobody would run this one again if it had to give way to them.
     orders_.enlist(*open_).exec(change + row);
+    stock_.enlist(*open_).exec(change + row);
     call_ = open_->call();
     return open_->xid() + " " + call_->headers().begin()->second;
   }
