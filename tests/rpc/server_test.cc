@@ -164,7 +164,7 @@ TEST(Server, ClosesAFrameThatTricklesIn) {
   ASSERT_TRUE(loris.receive().has_value());
   loris.send(declared(100'000));
   // A byte now and then does not help.
-  EXPECT_TRUE(eventually([&] { return !loris.send("x") || loris.is_closed_within(5ms); }));
+  EXPECT_TRUE(eventually([&] { return !loris.send("x") || loris.is_closed_within(5ms); }, 1ms, 10s));
   EXPECT_THAT(served.lines.all(), Contains(HasSubstr("a frame was not whole after")));
 }
 
@@ -264,16 +264,18 @@ TEST(Server, StopsReadingAPeerThatTakesNoAnswersAndThenDropsIt) {
   served.start();
   Deaf deaf(served.port);
   std::uint64_t unsent = 0;
-  EXPECT_TRUE(eventually([&] {
-    deaf.push();
-    const network::ServerFigures figures = served.server->figures();
-    unsent = std::max(unsent, figures.unsent_bytes);
-    return figures.dropped == 1;
-  }));
+  EXPECT_TRUE(eventually(
+      [&] {
+        deaf.push();
+        const network::ServerFigures figures = served.server->figures();
+        unsent = std::max(unsent, figures.unsent_bytes);
+        return figures.dropped == 1;
+      },
+      1ms, 10s));
   EXPECT_GE(served.server->figures().pauses, 1u);
   EXPECT_GT(unsent, 0u);
   EXPECT_LT(unsent, 4 * options.unsent_bytes_max);
-  EXPECT_TRUE(eventually([&] { return served.server->figures().unsent_bytes == 0; }));
+  EXPECT_TRUE(eventually([&] { return served.server->figures().unsent_bytes == 0; }, 1ms, 10s));
   EXPECT_THAT(served.lines.all(), Contains(HasSubstr("it took no answers for")));
   expect_honest_clients_served(served);
 }
