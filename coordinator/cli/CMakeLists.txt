@@ -15,6 +15,9 @@ vow_library(cli
   LINKS CLI11::CLI11 Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
 vow_compile_in_large_units(vow_cli)
+if(VOW_SANITIZED)
+  target_compile_options(vow_cli PRIVATE -O0) # it takes far longer to optimize than its tests run
+endif()
 target_compile_definitions(vow_cli PRIVATE VOW_VERSION="${PROJECT_VERSION}")
 
 add_executable(vow main.cc)

@@ -6,12 +6,12 @@ endif()
 add_test(NAME guide
   COMMAND tests/guide/guide_test ${PROJECT_BINARY_DIR} ${CMAKE_CXX_COMPILER}
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-set_tests_properties(guide PROPERTIES LABELS slow)
+set_tests_properties(guide PROPERTIES LABELS slow COST 50)
 
 # It tells the demo's story, as README.md has it.
 if(VOW_BUILD_EXAMPLES)
   add_test(NAME readme
     COMMAND tests/guide/readme_test ${PROJECT_BINARY_DIR} ${CMAKE_CXX_COMPILER}
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-  set_tests_properties(readme PROPERTIES LABELS slow PROCESSORS 2)
+  set_tests_properties(readme PROPERTIES LABELS slow COST 50)
 endif()

@@ -23,5 +23,4 @@ vow_lint(faults_refuses tests/lint/faults_test)
 vow_lint(dev tests/lint/dev_test)
 
 # Compiling each header by itself takes a while, and as many processes as there are processors.
-cmake_host_system_information(RESULT processors QUERY NUMBER_OF_LOGICAL_CORES)
-set_tests_properties(lint_headers PROPERTIES PROCESSORS ${processors} LABELS slow)
+set_tests_properties(lint_headers PROPERTIES LABELS slow COST 50)

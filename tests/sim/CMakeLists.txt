@@ -18,8 +18,8 @@ vow_test(sim_parts
   SOURCES catch_up_test.cc cell/database_test.cc cell/outcome_checker_test.cc cell/process_test.cc event_queue_test.cc ledger_test.cc
     linearizability_test.cc machine_clock_test.cc network_test.cc plants_test.cc register_machine_test.cc
   DEPENDS simulator_planted)
-vow_test(sim_smoke SOURCES smoke_test.cc DEPENDS simulator_planted LABELS asan)
+vow_test(sim_smoke OPTIMIZED SOURCES smoke_test.cc DEPENDS simulator_planted LABELS asan)
 set_tests_properties(sim_smoke PROPERTIES COST 100) # it begins first: with sanitizers it takes longest
-vow_test(plants SOURCES planted_test.cc DEPENDS simulator_planted LABELS slow)
+vow_test(plants OPTIMIZED SOURCES planted_test.cc DEPENDS simulator_planted LABELS slow)
 add_test(NAME sim COMMAND vow_sim --seeds 200 --jobs 2)
 set_tests_properties(sim PROPERTIES LABELS slow)

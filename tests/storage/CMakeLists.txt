@@ -12,7 +12,7 @@ vow_test(snapshot OPTIMIZED
 vow_test(snapshot_plants
   SOURCES snapshot_crashes.cc snapshot_plants_test.cc snapshot_samples.cc
   DEPENDS storage_planted test_support_planted)
-vow_test(storage_decay
+vow_test(storage_decay OPTIMIZED
   SOURCES bit_flip_test.cc log_model.cc sqlite_medium.cc
   DEPENDS storage test_support
   LABELS slow)

@@ -29,7 +29,7 @@ unscattered() { # COMMAND...
 run_tests() { # TEST_PRESET [CTEST_ARGUMENT...]
   local log status=0 passed failed
   log=$(mktemp "${TMPDIR:-/tmp}/vow-ctest.XXXXXX")
-  unscattered ctest --preset "$1" --parallel "$(($(nproc) * 3))" "${@:2}" 2>&1 | tee "$log" || status=$?
+  unscattered ctest --preset "$1" --parallel "$(($(nproc) * 4))" "${@:2}" 2>&1 | tee "$log" || status=$?
   read -r passed failed < <(count_tests "$status" <"$log")
   rm -f "$log"
   tests_passed=$((tests_passed + passed))
