@@ -19,8 +19,9 @@ using namespace std::chrono_literals;
 constexpr auto watch_after = 3ms;
 // Looks become rarer while nothing changes. The coordinator forgets what it has not heard for 100 ms.
 constexpr auto watch_pause_longest = 50ms;
-// A database that has not answered by then is left out until it does.
+// If a database has not answered by then, its last answer counts for a while after it came.
 constexpr auto watch_answer_within = 50ms;
+constexpr auto watch_answer_valid = 500ms;
 constexpr auto find_timeout = 200ms;
 constexpr auto watch_after_a_failure = 5'000ms;
 // The coordinator may have lost its leader, and have another one soon.
@@ -28,13 +29,6 @@ constexpr auto watch_after_no_answer = 500ms;
 // As in thrift/client.thrift.
 constexpr std::size_t told_waits_max = 1'000;
 constexpr std::size_t told_row_max = 200;
-
-struct WatchAnswers {
-  std::mutex mutex;  // guards what follows
-  std::condition_variable changed;
-  std::size_t open = 0;
-  std::map<std::string, std::vector<std::int64_t>> sessions;  // by resource
-};
 
 }  // namespace
 
@@ -79,7 +73,7 @@ void DeadlockWatch::run() {
     } catch (const std::system_error& why) {
       log_(fmt::format("deadlocks cannot be searched for now: {}", why.what()));
       const std::lock_guard lock(mutex_);
-      not_before_.clear();
+      answers_.clear();
     }
     const bool is_new = std::any_of(waits.begin(), waits.end(),
                                     [&](const auto& each) { return !before.contains(each.first); });
@@ -117,53 +111,55 @@ std::optional<DeadlockWatch::Works> DeadlockWatch::next(std::chrono::millisecond
 
 DeadlockWatch::Waits DeadlockWatch::waiting(const Works& among) {
   Waits waits;
-  std::map<std::string, std::vector<std::int64_t>> questions;  // sessions, by resource
+  std::map<std::string, Sessions> questions;  // by resource
   for (const auto& work : among) {
+    const std::vector<std::string> works_in = work->works_in();
     if (const std::string entering = work->entering(watch_after); !entering.empty())
-      waits[{work->xid(), entering}] = work;
-    for (const auto& session : work->sessions()) questions[session.resource].push_back(session.number);
+      waits[{work->xid(), entering}] = {work, works_in};
+    for (const auto& session : work->sessions())
+      questions[session.resource].insert({session.number, work->xid(), works_in.size()});
   }
-  const auto answers = std::make_shared<WatchAnswers>();
+  std::unique_lock lock(mutex_);
+  std::erase_if(questions, [&](const auto& each) {
+    return std::chrono::steady_clock::now() < answers_[each.first].ask_again_at;
+  });
+  for (const auto& [resource, sessions] : questions) answers_[resource].ask_again_at = Instant::max();
+  lock.unlock();
   for (auto& [resource, sessions] : questions) {
-    {
-      const std::lock_guard lock(mutex_);
-      Instant& not_before = not_before_[resource];
-      if (std::chrono::steady_clock::now() < not_before) continue;
-      not_before = Instant::max();
-    }
-    {
-      const std::lock_guard lock(answers->mutex);
-      ++answers->open;
-    }
-    tasks_.post([this, answers, resource = resource, sessions = std::move(sessions)] {
-      std::vector<std::int64_t> found;
-      Instant again;
-      try {
-        with_database_(resource, [&](database& in) { found = in.waiting(sessions, watch_after); });
-      } catch (const std::exception& why) {
-        again = std::chrono::steady_clock::now() + watch_after_a_failure;
-        log_(fmt::format("{} cannot be searched for deadlocks now: {}", resource, why.what()));
-      }
-      {
-        const std::lock_guard lock(mutex_);
-        not_before_[resource] = again;
-      }
-      const std::lock_guard lock(answers->mutex);
-      answers->sessions[resource] = std::move(found);
-      --answers->open;
-      answers->changed.notify_one();
+    tasks_.post([this, resource = resource, sessions = std::move(sessions)] {
+      LastAnswer answer = ask(resource, sessions);
+      const std::lock_guard answered(mutex_);
+      answers_[resource] = std::move(answer);
+      changed_.notify_all();
     });
   }
-  std::unique_lock lock(answers->mutex);
-  answers->changed.wait_for(lock, watch_answer_within, [&] { return answers->open == 0; });
+  lock.lock();
+  const auto is_answered = [&](const auto& each) { return answers_[each.first].ask_again_at != Instant::max(); };
+  changed_.wait_for(lock, watch_answer_within, [&] { return std::ranges::all_of(questions, is_answered); });
+  const Instant now = std::chrono::steady_clock::now();
   for (const auto& work : among) {
+    const std::vector<std::string> works_in = work->works_in();
     for (const auto& session : work->sessions()) {
-      const auto& found = answers->sessions[session.resource];
-      if (std::find(found.begin(), found.end(), session.number) != found.end())
-        waits[{work->xid(), session.resource}] = work;
+      const LastAnswer& last = answers_[session.resource];
+      if (now < last.valid_until && last.waiting.contains({session.number, work->xid(), works_in.size()}))
+        waits[{work->xid(), session.resource}] = {work, works_in};
     }
   }
   return waits;
+}
+
+DeadlockWatch::LastAnswer DeadlockWatch::ask(const std::string& resource, Sessions sessions) {
+  std::vector<std::int64_t> numbers, found;
+  for (const AskedSession& each : sessions) numbers.push_back(each.number);
+  Instant again;
+  try {
+    with_database_(resource, [&](database& in) { found = in.waiting(numbers, watch_after); });
+  } catch (const std::exception& why) {
+    again = std::chrono::steady_clock::now() + watch_after_a_failure;
+    log_(fmt::format("{} cannot be searched for deadlocks now: {}", resource, why.what()));
+  }
+  std::erase_if(sessions, [&](const auto& each) { return std::ranges::find(found, each.number) == found.end(); });
+  return {std::move(sessions), std::chrono::steady_clock::now() + watch_answer_valid, again};
 }
 
 bool DeadlockWatch::tell(const Waits& all) {
@@ -171,10 +167,10 @@ bool DeadlockWatch::tell(const Waits& all) {
   if (connection == nullptr) return true;  // the next one may be there soon
   wire::Waits request;
   request.session = connection->session();
-  for (const auto& [where, work] : all) {
+  for (const auto& [where, wait] : all) {
     if (request.waits.size() == told_waits_max) break;
     wire::Wait& one = request.waits.emplace_back();
-    const std::vector<std::string> works_in = work->works_in();
+    const auto& [work, works_in] = wait;
     const std::set<std::string> once(works_in.begin(), works_in.end());
     one.xid = where.first;
     one.begun_ms = static_cast<std::int64_t>(work->begun_ms());
@@ -189,9 +185,9 @@ bool DeadlockWatch::tell(const Waits& all) {
     return false;
   }
   for (const wire::Victim& victim : found->victims) {
-    for (const auto& [where, work] : all) {
+    for (const auto& [where, wait] : all) {
       if (where.first != victim.xid) continue;
-      tasks_.post([this, work = work, to = victim.gives_way_to, resource = where.second] {
+      tasks_.post([this, work = wait.work, to = victim.gives_way_to, resource = where.second] {
         try {
           work->give_way(to, resource, [&](const WatchedWork::Session& which) {
             with_database_(resource, [&](database& in) { in.interrupt(which.number); });

@@ -16,6 +16,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -49,13 +50,32 @@ class DeadlockWatch {
  private:
   using Instant = WatchedWork::Instant;
   using Works = std::vector<std::shared_ptr<WatchedWork>>;
+  struct Wait {
+    std::shared_ptr<WatchedWork> work;
+    std::vector<std::string> works_in;  // while it waited
+  };
   // By transaction and resource.
-  using Waits = std::map<std::pair<std::string, std::string>, std::shared_ptr<WatchedWork>>;
+  using Waits = std::map<std::pair<std::string, std::string>, Wait>;
+  // A session as it was when its database was asked. A late answer does not count for another transaction that has the
+  // session by then, nor for one that has gone on to another resource.
+  struct AskedSession {
+    std::int64_t number = 0;
+    std::string xid;
+    std::size_t resources = 0;  // in which the transaction had work
+    auto operator<=>(const AskedSession&) const = default;
+  };
+  using Sessions = std::set<AskedSession>;
+  struct LastAnswer {
+    Sessions waiting;
+    Instant valid_until;
+    Instant ask_again_at;  // never, while it is being asked
+  };
 
   void run();
   // After a pause, those that have worked for a while. Waits until there are some, if `may_wait`. None: it is to stop.
   [[nodiscard]] std::optional<Works> next(std::chrono::milliseconds pause, bool may_wait);
   [[nodiscard]] Waits waiting(const Works& among);
+  [[nodiscard]] LastAnswer ask(const std::string& resource, Sessions sessions);
   // False: the coordinator cannot tell.
   [[nodiscard]] bool tell(const Waits& all);
 
@@ -66,7 +86,7 @@ class DeadlockWatch {
   std::condition_variable changed_;
   bool stopping_ = false;
   std::vector<std::weak_ptr<WatchedWork>> works_;
-  std::map<std::string, Instant> not_before_;  // resources that are being asked, or have failed
+  std::map<std::string, LastAnswer> answers_;  // by resource
   std::thread thread_;
   Tasks tasks_{16};  // last: they use the rest
 };

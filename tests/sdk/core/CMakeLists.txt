@@ -4,7 +4,7 @@ vow_test(sdk_names
   LABELS asan)
 
 vow_test(sdk_client
-  SOURCES afterwards_test.cc begin_test.cc client_test.cc ended_branches_test.cc newer_coordinator_test.cc side_by_side_test.cc serve_test.cc share_test.cc
+  SOURCES afterwards_test.cc begin_test.cc client_test.cc deadlock_watch_test.cc ended_branches_test.cc newer_coordinator_test.cc side_by_side_test.cc serve_test.cc share_test.cc
   DEPENDS sdk cell_in_process
   LABELS asan tsan
   SHARDS 3)
