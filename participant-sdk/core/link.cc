@@ -177,6 +177,17 @@ bool Link::wait_to_ask_again(const std::shared_ptr<Connection>& connection, cons
   return !stop.stop_requested() && clock_.now() < until;
 }
 
+std::shared_ptr<Link::Send> Link::on_each_connection(Send send) {
+  auto kept = std::make_shared<Send>(std::move(send));
+  {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(sends_, [](const auto& each) { return each.expired(); });
+    sends_.push_back(kept);
+  }
+  if (const auto up = connection(clock_.now(), {})) (*kept)(*up);
+  return kept;
+}
+
 // --- the thread
 
 void Link::run() {
@@ -193,11 +204,16 @@ void Link::publish(const std::shared_ptr<Connection>& connection) {
   log_(log_level::info, fmt::format("session {} with the coordinator at {} (term {})",
                                     txn::nth_of(connection->minter->session().number), connection->address,
                                     connection->minter->session().term.value()));
+  std::vector<std::weak_ptr<Send>> sends;
   {
     const std::lock_guard lock(mutex_);
     connection_ = connection;
+    sends = sends_;
   }
   changed_.notify_all();
+  for (const auto& each : sends) {
+    if (const auto send = each.lock()) (*send)(*connection);
+  }
   on_connected_();
 }
 

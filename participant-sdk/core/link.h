@@ -131,6 +131,11 @@ class Link {
     return Failure{rpc::CallError{rpc::CallFailure{rpc::CallFailure::Kind::unanswered, problem()}}};
   }
 
+  // Calls `send` with the connection that is up, if there is one, and on the link's thread with each later one while the
+  // result lives. It must not block, and must own what it uses: its last call may still run when the result is gone.
+  using Send = std::function<void(Connection& connection)>;
+  [[nodiscard]] std::shared_ptr<Send> on_each_connection(Send send);
+
   // Reports what was done with a command. It is sent soon, together with others. If it is lost, the command
   // comes again.
   void report(wire::Report report);
@@ -176,6 +181,7 @@ class Link {
   bool reopen_ = false;  // what is served has changed since the session was opened
   std::string hint_;     // who is said to lead
   std::string problem_ = "no coordinator has answered yet";
+  std::vector<std::weak_ptr<Send>> sends_;
   std::vector<wire::Report> reports_;
   bool reporting_ = false;     // a report is on its way
   Instant report_again_ = {};  // the next report is not sent earlier

@@ -303,11 +303,12 @@ void transaction::rollback() {
   // Other services may hold branches of it. They are told before anybody waits for a database here, unless that would
   // release named locks under which work is still to be undone.
   const bool others_hold_it = !was_over && path_ == root_path && (!calls_.empty() || has_asked_for_lock_);
+  std::shared_ptr<Link::Send> telling;
   if (others_hold_it && !has_asked_for_lock_) {
-    if (const auto connection = core_.link().connection(core_.clock().now(), {})) {
-      connection->client().rollback(rollback_of_all(), core_.options().call_timeout,
-                                    [](const rpc::CallResult<wire::Answer>&) {});
-    }
+    telling = core_.link().on_each_connection(
+        [request = rollback_of_all(), timeout = core_.options().call_timeout](Connection& connection) {
+          connection.client().rollback(request, timeout, [](const rpc::CallResult<wire::Answer>&) {});
+        });
   }
   for_each([&](Enlisted& one) {
     try {
@@ -328,6 +329,7 @@ void transaction::rollback() {
   });
   has_ended(false);
   if (!others_hold_it) return;
+  telling.reset();
   try {
     (void)undo_at_coordinator();
   } catch (const std::exception& problem) {

@@ -8,7 +8,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/txn/xid.h"
 #include "tests/sdk/core/shelf.h"
 #include "tests/sdk/core/world.h"
 
@@ -139,25 +138,39 @@ TEST_F(ServeTest, BothRollBackIfTheCallerThrows) {
 }
 
 TEST_F(ServeTest, TheServiceRollsBackWhileTheCallerWaitsForItsOwnDatabase) {
-  // A new resource makes the client open a new session, and between two sessions it cannot tell anybody early.
-  Shelf shelf;
-  client shop(options("another shop"));
-  const auto session = [&] { return txn::parse_xid(shop.begin("look").xid())->session; };
-  const auto without_resource = session();
+  // A new resource makes the client open a new session. It logs that before it uses the session, and is held there.
+  std::atomic<bool> holds{false}, is_held{false};
+  client_options held = options("another shop");
+  held.log = [&](log_level, std::string_view message) {
+    if (!holds || !message.starts_with("session ")) return;
+    is_held = true;
+    EXPECT_TRUE(eventually([&] { return !holds; }));
+  };
+  Shelf shelf, other_shelf;
+  client shop(held);
   ShelfResource orders(shop, "other-orders-db", shelf);
-  ASSERT_TRUE(eventually([&] { return session() != without_resource; }));
+  std::optional<ShelfResource> another;
 
-  tx in = shop.begin("order", {.timeout = 5min});
-  orders.in(in).add("order", 1);
-  call paying = in.call();
-  paying.answered(pay(paying.headers()).headers);
-  ASSERT_EQ(account_shelf_.prepared(), 1u);
-  bool was_first = false;
-  shelf.fails([&](Shelf::Step, const std::string&) {
-    was_first = eventually([&] { return account_shelf_.prepared() == 0; });
-  });
-  shop.rollback(in);
-  EXPECT_TRUE(was_first);
+  for (const bool is_between_sessions : {false, true}) {
+    tx in = shop.begin("order", {.timeout = 5min});
+    orders.in(in).add("order", 1);
+    call paying = in.call();
+    paying.answered(pay(paying.headers()).headers);
+    ASSERT_EQ(account_shelf_.prepared(), 1u);
+    if (is_between_sessions) {
+      holds = true;
+      another.emplace(shop, "another-db", other_shelf);
+      ASSERT_TRUE(eventually([&] { return is_held.load(); }));
+    }
+    bool was_first = false;
+    shelf.fails([&](Shelf::Step, const std::string&) {
+      holds = false;
+      was_first = eventually([&] { return account_shelf_.prepared() == 0; });
+    });
+    shop.rollback(in);
+    shelf.fails({});
+    EXPECT_TRUE(was_first) << "between sessions: " << is_between_sessions;
+  }
 }
 
 TEST_F(ServeTest, BothRollBackIfTheServiceThrows) {
