@@ -93,6 +93,16 @@ TEST_F(ShareTest, NothingIsLeftIfTheCallerThrows) {
   expect_money(0);
 }
 
+TEST_F(ShareTest, ACallThatArrivesAfterTheRollbackIsRefused) {
+  tx in = shop_.begin("order");
+  const std::string xid = in.xid();
+  const headers late = in.call().headers();
+  shop_.rollback(in);
+  ASSERT_EQ(shop_.wait(xid, 30s), outcome::rolled_back);
+  EXPECT_THROW((void)pay(payments_, accounts_, late), rolled_back);
+  expect_money(0);
+}
+
 TEST_F(ShareTest, NothingIsLeftIfALaterCallThrows) {
   EXPECT_THROW(shop_.run("order",
                          [&](tx& in) {
