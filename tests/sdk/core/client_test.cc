@@ -85,6 +85,15 @@ TEST_F(OneClient, AsksNobodyWhereNothingWasDone) {
   EXPECT_EQ(cell_.figures().votes, 0u);
 }
 
+TEST_F(OneClient, CommitsABranchBesideOneThatOnlyReads) {
+  client_.run("take", [&](tx& in) {
+    (void)orders_.in(in);
+    stock_.in(in).add("thing", -1);
+  });
+  EXPECT_EQ(stock_shelf_.stock("thing"), -1);
+  EXPECT_EQ(cell_.figures().votes, 1u);
+}
+
 TEST_F(OneClient, RollsAllBackIfOneCannotPrepare) {
   order_shelf_.fails([](Step step, const std::string&) {
     if (step == Step::prepare) throw std::runtime_error("disk full");

@@ -380,6 +380,25 @@ TEST_F(ServeTest, AServiceMayCallAnother) {
   expect_orders(1);
 }
 
+TEST_F(ServeTest, AServiceThatFailsAfterItsOwnCallLeavesTheRollbackToItsCaller) {
+  Shelf ledger_shelf;
+  client books(options("books"));
+  ShelfResource ledger(books, "ledger-db", ledger_shelf);
+  const auto book = [&](tx& part) { ledger.in(part).add("entry", 1); };
+  const auto book_and_fail = [&](tx& paying) {
+    call booking = paying.call();
+    booking.answered(books.serve("book", booking.headers(), book).headers);
+    throw std::logic_error("no such account");
+  };
+  tx in = shop_.begin("order", {.timeout = 5min});
+  EXPECT_THROW((void)payments_.serve("pay", in.call().headers(), book_and_fail), std::logic_error);
+  EXPECT_EQ(shop_.wait(in.xid(), 100ms), outcome::unknown);
+  EXPECT_EQ(ledger_shelf.prepared(), 1u);
+  shop_.rollback(in);
+  EXPECT_TRUE(eventually([&] { return ledger_shelf.prepared() == 0; }));
+  EXPECT_EQ(ledger_shelf.stock("entry"), 0);
+}
+
 TEST_F(ServeTest, TwoServicesMayBeAskedAtOnce) {
   client stock(options("stock"));
   connect(stock);
