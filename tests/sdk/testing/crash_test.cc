@@ -227,6 +227,17 @@ TEST_F(CrashTest, StrikesTheThreadsThatEndBranchesToo) {
   expect_moved(1);
 }
 
+TEST_F(CrashTest, OfAServiceBeforeItsVoteLeavesABranchThatTheCoordinatorDoesNotKnow) {
+  client payments(cluster_.options("payments")), shop(cluster_.options("shop"));
+  ShelfResource accounts(payments, "accounts-db", order_shelf_);
+  cluster_.crash_before(step::vote, {.process = "payments"});
+  tx in = shop.begin("order");
+  const auto pay = [&](tx& part) { accounts.in(part).add("money", -10); };
+  EXPECT_THROW((void)payments.serve("pay", in.call().headers(), pay), crashed);
+  EXPECT_EQ(order_shelf_.prepared(), 1u);
+  for (const transaction_seen& each : cluster_.transactions()) EXPECT_TRUE(each.branches.empty());
+}
+
 TEST_F(CrashTest, OfAServiceFailsItsCallerWhoRollsBack) {
   auto payments = std::make_unique<client>(cluster_.options("payments"));
   auto accounts = std::make_unique<ShelfResource>(*payments, "accounts-db", order_shelf_);
