@@ -116,8 +116,8 @@ bool is_over(const Json& transaction) {
 std::string describe(const Json& transaction, std::uint64_t now_ms, bool colour) {
   const std::string xid = cleaned(transaction.text("xid"));
   const std::string state = transaction.text("state");
-  std::string text = fmt::format("Transaction {}{}\n{}\n{}\n", xid, name_in_title(transaction), sentence_of(state),
-                                 times_of(transaction, now_ms));
+  std::string text = fmt::format("Transaction {}{}\n{}\n{}\n", xid, name_in_title(transaction),
+                                 sentence_of(state), times_of(transaction, now_ms));
   const std::string waiting_for = cleaned(transaction.text("waiting_for"));
   if (!waiting_for.empty()) text += fmt::format("It is waiting for {}.\n", waiting_for);
   text += reason_of(transaction);

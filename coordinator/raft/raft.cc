@@ -67,7 +67,8 @@ Raft::Raft(const Options& options, Restored restored, Random random)
   reported_ = leadership();
   reset_election_timer();
   // The only voter has no leader to wait for, so it stands for election at its first tick.
-  if (configuration().is_quorum([&](NodeId node) { return node == options_.self; })) ticks_ = election_timeout_;
+  if (configuration().is_quorum([&](NodeId node) { return node == options_.self; }))
+    ticks_ = election_timeout_;
 }
 
 void Raft::tick() {

@@ -134,7 +134,9 @@ DeadlockWatch::Waits DeadlockWatch::waiting(const Works& among) {
     });
   }
   lock.lock();
-  const auto is_answered = [&](const auto& each) { return answers_[each.first].ask_again_at != Instant::max(); };
+  const auto is_answered = [&](const auto& each) {
+    return answers_[each.first].ask_again_at != Instant::max();
+  };
   changed_.wait_for(lock, watch_answer_within, [&] { return std::ranges::all_of(questions, is_answered); });
   const Instant now = std::chrono::steady_clock::now();
   for (const auto& work : among) {
@@ -158,7 +160,8 @@ DeadlockWatch::LastAnswer DeadlockWatch::ask(const std::string& resource, Sessio
     again = std::chrono::steady_clock::now() + watch_after_a_failure;
     log_(fmt::format("{} cannot be searched for deadlocks now: {}", resource, why.what()));
   }
-  std::erase_if(sessions, [&](const auto& each) { return std::ranges::find(found, each.number) == found.end(); });
+  std::erase_if(sessions,
+                [&](const auto& each) { return std::ranges::find(found, each.number) == found.end(); });
   return {std::move(sessions), std::chrono::steady_clock::now() + watch_answer_valid, again};
 }
 

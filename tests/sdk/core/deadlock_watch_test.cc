@@ -32,7 +32,9 @@ struct DatabaseScript {
 
 struct ScriptedDatabase final : database {
   explicit ScriptedDatabase(DatabaseScript& of) : script(of) {}
-  std::unique_ptr<branch> begin(const beginning&) override { return std::make_unique<NumberedBranch>(++sessions); }
+  std::unique_ptr<branch> begin(const beginning&) override {
+    return std::make_unique<NumberedBranch>(++sessions);
+  }
   std::vector<std::int64_t> waiting(const std::vector<std::int64_t>&, std::chrono::milliseconds) override {
     ++script.questions;
     script.before_answer();
@@ -58,7 +60,8 @@ using DeadlockWatchTest = World;
 
 TEST_F(DeadlockWatchTest, FindsADeadlockInDatabasesThatAlwaysAnswerLate) {
   DatabaseScript in_east, in_west;
-  in_east.before_answer = in_west.before_answer = [] { std::this_thread::sleep_for(150ms); };  // the round trip
+  const auto round_trip = [] { std::this_thread::sleep_for(150ms); };
+  in_east.before_answer = in_west.before_answer = round_trip;
   client shop(options());
   ScriptedResource east(shop, "east", in_east), west(shop, "west", in_west);
   tx one = shop.begin("one"), other = shop.begin("other");
@@ -73,7 +76,9 @@ TEST_F(DeadlockWatchTest, TakesNoOldAnswerForATransactionThatHasGoneOn) {
   // Both take east before west. `one` waits in east, which says so once and is silent then; `other` waits in west.
   std::atomic<bool> is_over{false};
   DatabaseScript in_north{.waiting_session = 0}, in_east{.waiting_session = 1}, in_west{.waiting_session = 1};
-  in_east.before_answer = [&] { EXPECT_TRUE(in_east.questions == 1 || eventually([&] { return is_over.load(); })); };
+  in_east.before_answer = [&] {
+    EXPECT_TRUE(in_east.questions == 1 || eventually([&] { return is_over.load(); }));
+  };
   client shop(options());
   ScriptedResource north(shop, "north", in_north), east(shop, "east", in_east), west(shop, "west", in_west);
   tx one = shop.begin("one"), other = shop.begin("other");
