@@ -121,8 +121,9 @@ std::optional<server::ending> server::try_to_end(lease& on, const std::string& v
 std::vector<database::found> server::list_prepared() {
   return reading("listing what is prepared", [](session& on) {
     std::vector<found> all;
+    // All ages count up to the same moment: clock_timestamp() would be read anew for each row.
     for (const auto& row : on.run(R"(
-             select gid, greatest(0, extract(epoch from clock_timestamp() - prepared) * 1000)::bigint
+             select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
              from pg_catalog.pg_prepared_xacts
              where database = current_database() and left(gid, 4) = 'vow.' order by prepared)")
                                .rows) {
