@@ -6,7 +6,7 @@
 FROM debian:bookworm-slim AS build
 RUN apt-get update \
  && apt-get install -y --no-install-recommends \
-      g++ cmake ninja-build pkg-config \
+      g++ cmake ninja-build pkg-config python3 \
       libfmt-dev libsqlite3-dev libxxhash-dev \
       thrift-compiler libthrift-dev libboost-dev libevent-dev libssl-dev zlib1g-dev \
       libpoco-dev libcurl4-openssl-dev prometheus-cpp-dev libgoogle-glog-dev libcli11-dev libpqxx-dev libmariadb-dev

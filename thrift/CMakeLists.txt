@@ -1,6 +1,7 @@
 # What travels between processes, in the interface language of Apache Thrift. `vow_thrift(client OPTIONS ...)` makes the
 # library vow_thrift_client from client.thrift; include its headers as "thrift/gen/client/...".
 find_program(VOW_THRIFT thrift REQUIRED)
+find_program(VOW_PYTHON python3 REQUIRED)
 find_library(VOW_LIBTHRIFT libthrift.a REQUIRED)
 pkg_check_modules(VOW_EVENT REQUIRED IMPORTED_TARGET libevent)
 
@@ -27,6 +28,18 @@ function(vow_thrift name options)
 endfunction()
 
 vow_thrift(client moveable_types Coordinator.cpp client_types.cpp)
+# Thrift's own C++ leaves out the annotations. The scripts add calls.h, fields.h and openapi.json: see README.md.
+set(VOW_CLIENT_GENERATED ${PROJECT_BINARY_DIR}/generated/thrift/gen/client)
+add_custom_command(
+  OUTPUT ${VOW_CLIENT_GENERATED}/calls.h ${VOW_CLIENT_GENERATED}/fields.h ${VOW_CLIENT_GENERATED}/openapi.json
+  COMMAND ${CMAKE_COMMAND} -E make_directory ${VOW_CLIENT_GENERATED}
+  COMMAND ${VOW_THRIFT} --gen xml -out ${VOW_CLIENT_GENERATED} client.thrift
+  COMMAND ${VOW_PYTHON} -B cpp.py ${VOW_CLIENT_GENERATED}
+  COMMAND ${VOW_PYTHON} -B openapi.py ${VOW_CLIENT_GENERATED}
+  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+  DEPENDS client.thrift interface.py cpp.py openapi.py
+  COMMENT "Describing the calls of client.thrift")
+target_sources(vow_thrift_client PRIVATE ${VOW_CLIENT_GENERATED}/calls.h)
 # Thrift puts whatever number came into its enums, and looks at it afterwards, as we do.
 if(VOW_SANITIZE_ADDRESS)
   target_compile_options(vow_thrift_client PUBLIC -fno-sanitize=enum)

@@ -7,8 +7,9 @@
 //
 // The annotations say what is checked, by Thrift and by HTTP alike. docs/openapi.json is made from them:
 //
-//   min, max   of a number, of a text's bytes, of a list's elements. A number is never negative
-//   check      xid, saga, branch, node, address, name: see coordinator/calls/contract.h
+//   min, max   of a number, or of a text's bytes; in a list, of each element. A number is never negative
+//   count      how many elements a list may have
+//   check      what a text must be: xid, saga, branch, node, address, name, state. See CHECKS in interface.py
 //   text       in JSON the number is a text, since it may exceed 2^53
 //   json       the text is JSON itself: in requests by HTTP it stands there as it is
 //   role       who makes the call: initiator, participant, operator
@@ -188,11 +189,11 @@ struct StepOfSaga {
 struct Commit {
   1: string xid (check = "xid"),
   /** All that must be committed, and nothing else. */
-  2: list<Preparation> preparations (max = "10000"),
+  2: list<Preparation> preparations (count = "10000"),
   /** Wait until every branch has confirmed, at most so long; 0: answer at the decision. */
   3: i32 wait_finished_ms = 0 (max = "3600000"),
   /** They have the transaction's xid: the second one "<xid>.1", and so on. */
-  4: list<NewSaga> sagas = [] (max = "16"),
+  4: list<NewSaga> sagas = [] (count = "16"),
   /** What its program calls it, for people. The first 64 bytes are kept. */
   5: optional string name,
   /** The transaction does this. It is committed only if the saga still wants it, and so once, however often it is tried. */
@@ -230,9 +231,9 @@ struct OpenSession {
   /** For people: "payments/7f3a@host". */
   1: string process (min = "1", max = "256"),
   /** Resources whose branches this process can end. None: it only begins transactions. */
-  2: list<Served> serves = [] (max = "10000"),
+  2: list<Served> serves = [] (count = "10000"),
   /** Steps of sagas that it can do and undo: "hotels/book". */
-  3: list<string> steps = [] (check = "name", max = "1000"),
+  3: list<string> steps = [] (count = "1000", check = "name", max = "1000"),
   /** Drawn by the process when it starts, and the same in all of its sessions. Needed only to run sagas. */
   4: optional i64 owner (min = "1", text = "true"),
 }
@@ -322,7 +323,7 @@ struct Report {
 
 struct Reports {
   1: i64 session (max = "72057594037927935", text = "true"),
-  2: list<Report> reports (max = "10000"),
+  2: list<Report> reports (count = "10000"),
 }
 
 /** A transaction that waits for a lock in one resource, and has work in others. */
@@ -330,7 +331,7 @@ struct Wait {
   1: string xid (check = "xid"),
   /** When it was first begun, by the clock of sessions: a transaction that is run again keeps its age. */
   2: i64 begun_ms (min = "1"),
-  3: list<string> works_in (check = "name", max = "64"),
+  3: list<string> works_in (count = "64", check = "name", max = "64"),
   4: string waits_in (check = "name", max = "64"),
   /** For people, if it is known: "the row of item with name = tea". */
   5: optional string row (max = "200"),
@@ -339,7 +340,7 @@ struct Wait {
 struct Waits {
   1: i64 session (max = "72057594037927935", text = "true"),
   /** All of this process: they replace those of the last call. */
-  2: list<Wait> waits (max = "1000"),
+  2: list<Wait> waits (count = "1000"),
 }
 
 /** A transaction that is to be rolled back and run again, to end a deadlock. */
@@ -355,7 +356,7 @@ struct Deadlocks {
 
 /** Transactions with which sagas began. */
 struct Sagas {
-  1: list<string> xids (check = "xid", max = "10000"),
+  1: list<string> xids (count = "10000", check = "xid"),
 }
 
 // --- operators

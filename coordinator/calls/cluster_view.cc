@@ -46,4 +46,21 @@ wire::Cluster view_cluster(const dispatch::Coordinator& coordinator) {
   return cluster;
 }
 
+Result<wire::Versions, dispatch::Problem> view_versions(const dispatch::Coordinator& at) {
+  if (!at.is_leading())
+    return Failure{dispatch::Problem{.code = dispatch::Problem::Code::ask_leader,
+                                     .what = "only the leader knows which records others understand",
+                                     .leader = at.leader().client}};
+  wire::Versions all;
+  const auto add = [&](NodeId node, std::uint32_t records) {
+    wire::MemberVersion& member = all.members.emplace_back();
+    member.node = to_string(node);
+    member.records = records;
+  };
+  all.records = at.node().raft().configuration().version;
+  add(at.node().self(), raft::Options().version);
+  for (const raft::FollowerStatus& each : at.node().raft().status().followers) add(each.node, each.version);
+  return all;
+}
+
 }  // namespace vow::calls

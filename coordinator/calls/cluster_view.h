@@ -7,5 +7,7 @@ namespace vow::calls {
 
 // On the loop.
 [[nodiscard]] wire::Cluster view_cluster(const dispatch::Coordinator& coordinator);
+// Which records each member understands.
+[[nodiscard]] Result<wire::Versions, dispatch::Problem> view_versions(const dispatch::Coordinator& at);
 
 }  // namespace vow::calls

@@ -1,97 +1,88 @@
-// Converts structs of the interface from and to JSON, through Thrift's own read() and write().
-//
-//   JsonReader reader(structure, *json::parse_object(text));
-//   vote.read(&reader);    // throws TException: "ballot: expected one of prepared, read_only, refused, got 3"
-//
-// It refuses wrong input that the library would accept, and corrects what the library would print wrongly.
+// Converts any struct of the interface from and to JSON.
 #pragma once
 
-#include <string>
-#include <string_view>
-#include <vector>
-
-#include <Poco/JSON/Array.h>
-#include <Poco/JSON/Object.h>
-#include <thrift/protocol/TVirtualProtocol.h>
-
-#include "coordinator/calls/contract.h"
+#include "coordinator/calls/limits.h"
+#include "coordinator/json/json.h"
 
 namespace vow::calls {
 
-// The value of `field` in a request's path or query. There everything is text; this is what JSON would have.
-[[nodiscard]] Poco::Dynamic::Var value_in_address(const Field& field, const std::string& text);
-
-class JsonReader final : public apache::thrift::protocol::TVirtualProtocol<JsonReader> {
- public:
-  using TType = apache::thrift::protocol::TType;
-
-  JsonReader(const Struct& as, Poco::JSON::Object::Ptr from);
-
-  std::uint32_t readStructBegin(std::string&);
-  std::uint32_t readStructEnd();
-  std::uint32_t readFieldBegin(std::string&, TType& type, std::int16_t& number);
-  std::uint32_t readFieldEnd() { return 0; }
-  std::uint32_t readListBegin(TType& type, std::uint32_t& size);
-  std::uint32_t readListEnd();
-  std::uint32_t readBool(bool& to);
-  std::uint32_t readBool(std::vector<bool>::reference) { return 0; }  // there are no lists of these
-  std::uint32_t readI32(std::int32_t& to);
-  std::uint32_t readI64(std::int64_t& to);
-  std::uint32_t readString(std::string& to);
-
- private:
-  // An object that is being read, and where in it.
-  struct Place {
-    const Struct* in = nullptr;
-    Poco::JSON::Object::Ptr from{};
-    std::size_t next = 0;  // field
-    const Field* at = nullptr;
-    Poco::JSON::Array::Ptr elements{};  // of the list at `at`
-    std::size_t next_element = 0;
-  };
-
-  [[nodiscard]] Poco::Dynamic::Var take();
-  [[nodiscard]] std::int64_t number();
-  [[nodiscard]] std::string path() const;
-  void expected(const std::string& instead) const;
-  static void refuse(std::string what);
-
-  const Struct& root_;
-  const Poco::JSON::Object::Ptr from_;
-  std::vector<Place> places_;
+// A value in a request's path or query, where numbers and texts look alike.
+struct Unquoted {
+  std::string text;
 };
 
-class JsonWriter final : public apache::thrift::protocol::TVirtualProtocol<JsonWriter> {
- public:
-  using TType = apache::thrift::protocol::TType;
+// Each of these is false if `from` is of another type.
+[[nodiscard]] bool read_value(const Field& field, const json::Value& from, bool& to);
+[[nodiscard]] bool read_value(const Field& field, const json::Value& from, std::int32_t& to);
+[[nodiscard]] bool read_value(const Field& field, const json::Value& from, std::int64_t& to);
+[[nodiscard]] bool read_value(const Field& field, const json::Value& from, std::string& to);
+// Describes a value, for messages that another one was expected.
+[[nodiscard]] std::string shown(const json::Value& value);
+[[nodiscard]] bool has_only(std::span<const Field> known, const json::Object& object, Mistake& mistake);
+[[nodiscard]] std::string text_as_json(const Field& field, const std::string& text);
 
-  // Appends to `to`.
-  JsonWriter(const Struct& as, std::string& to);
+// Takes any value that `to` can hold: limits are checked afterwards. For a whole request, `field` is Field().
+template <class T>
+bool from_json(const Field& field, const json::Value& from, T& to, Mistake& mistake) {
+  if constexpr (std::is_enum_v<T>) {
+    std::string text;
+    const bool is_text = read_value(field, from, text);
+    for (const auto& [number, word] : words_of(to)) {
+      if (!is_text || text != word) continue;
+      to = static_cast<T>(number);
+      return true;
+    }
+    return mistake.expected(field.expected_of_value, shown(from));
+  } else if constexpr (requires { read_value(field, from, to); }) {
+    return read_value(field, from, to) || mistake.expected(field.expected_of_value, shown(from));
+  } else if constexpr (is_list<T>) {
+    if (from.type() != typeid(json::Array)) return mistake.expected(field.expected, shown(from));
+    const json::Array& list = from.extract<json::Array>();
+    if (list->size() > field.count)
+      return mistake.expected(field.expected, std::to_string(list->size()) + " elements");
+    for (const json::Value& each : *list)
+      if (!from_json(field, each, to.emplace_back(), mistake)) return mistake.in_element(to.size() - 1);
+    return true;
+  } else {
+    if (from.type() != typeid(json::Object)) return mistake.expected("an object", shown(from));
+    const json::Object& object = from.extract<json::Object>();
+    if (!has_only(fields_of(to), object, mistake)) return false;
+    return fill_fields(to, [&](const Field& each, auto& inner, auto mark_as_set) {
+      const std::string name(each.name);
+      if (!object->has(name)) return !each.is_needed || mistake.missing(each) || mistake.in(each);
+      mark_as_set();
+      return from_json(each, object->get(name), inner, mistake) || mistake.in(each);
+    });
+  }
+}
 
-  std::uint32_t writeStructBegin(const char*);
-  std::uint32_t writeStructEnd();
-  std::uint32_t writeFieldBegin(const char* name, TType, std::int16_t number);
-  std::uint32_t writeFieldEnd() { return 0; }
-  std::uint32_t writeFieldStop() { return 0; }
-  std::uint32_t writeListBegin(TType, std::uint32_t);
-  std::uint32_t writeListEnd();
-  std::uint32_t writeBool(bool value);
-  std::uint32_t writeI32(std::int32_t value);
-  std::uint32_t writeI64(std::int64_t value);
-  std::uint32_t writeString(const std::string& value);
-
- private:
-  struct Place {
-    const Struct* in = nullptr;
-    const Field* at = nullptr;
-    bool is_list = false;  // within the list at `at`
-    bool has_element = false;
-  };
-  [[nodiscard]] const Type& next_value();
-
-  const Struct& root_;
-  std::string& to_;
-  std::vector<Place> places_;
-};
+template <class T>
+std::string to_json(const T& value, const Field& field = {}) {
+  std::string inner;  // of a list or an object
+  if constexpr (std::is_same_v<T, bool>) {
+    return value ? "true" : "false";
+  } else if constexpr (std::is_enum_v<T>) {
+    const auto word = words_of(value).find(value);
+    return word == words_of(value).end() ? std::to_string(value) : text_as_json(field, word->second);
+  } else if constexpr (std::is_integral_v<T>) {
+    if (field.is_as_text) return text_as_json(field, std::to_string(static_cast<std::uint64_t>(value)));
+    return std::to_string(value);
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    return text_as_json(field, value);
+  } else if constexpr (is_list<T>) {
+    for (const auto& each : value) inner.append(inner.empty() ? "" : ",").append(to_json(each, field));
+    return '[' + inner + ']';
+  } else {
+    visit_fields(value, [&](const Field& each, const auto& member, bool is_set) {
+      if (is_set || !each.is_optional)
+        inner.append(inner.empty() ? "\"" : ",\"")
+            .append(each.name)
+            .append("\":")
+            .append(to_json(member, each));
+      return true;
+    });
+    return '{' + inner + '}';
+  }
+}
 
 }  // namespace vow::calls

@@ -2,64 +2,53 @@
 #pragma once
 
 #include <string>
-#include <vector>
+#include <type_traits>
 
-#include <thrift/protocol/TVirtualProtocol.h>
-
-#include "coordinator/calls/contract.h"
+#include "thrift/gen/client/fields.h"
 
 namespace vow::calls {
 
-// The first thing that is wrong with `request`, a struct of the interface, with the name of its field. Empty
-// if nothing is wrong.
-//   preparations[1].nonce: expected a whole number from 0 to 1099511627775, got -1
-template <class T>
-[[nodiscard]] std::string wrong_with(const T& request, const Struct& as);
-
-// A protocol to which Thrift writes the request. It checks each value instead of writing it anywhere.
-class Limits final : public apache::thrift::protocol::TVirtualProtocol<Limits> {
+// The first thing that is wrong with a request. Its functions return false, which ends the search.
+class Mistake {
  public:
-  using TType = apache::thrift::protocol::TType;
-
-  [[nodiscard]] static Limits& of_this_thread();
-
-  void begin(const Struct& as);
-  [[nodiscard]] std::string end() { return std::move(wrong_); }
-
-  std::uint32_t writeStructBegin(const char*);
-  std::uint32_t writeStructEnd();
-  std::uint32_t writeFieldBegin(const char*, TType, std::int16_t number);
-  std::uint32_t writeFieldEnd() { return 0; }
-  std::uint32_t writeFieldStop() { return 0; }
-  std::uint32_t writeListBegin(TType, std::uint32_t size);
-  std::uint32_t writeListEnd() { return 0; }
-  std::uint32_t writeBool(bool) { return 0; }
-  std::uint32_t writeI32(std::int32_t value) { return writeI64(value); }
-  std::uint32_t writeI64(std::int64_t value);
-  std::uint32_t writeString(const std::string& value);
+  bool is(std::string what);
+  bool expected(std::string_view wanted, std::string_view got);
+  bool missing(const Field& field) { return expected(field.expected, "nothing: the field is missing"); }
+  // These two say where it is, from the inside out.
+  bool in(const Field& field);
+  bool in_element(std::size_t index);
+  [[nodiscard]] bool is_found() const { return !what_.empty(); }
+  // "preparations[1].nonce: expected a whole number from 0 to 1099511627775, got -1"
+  [[nodiscard]] std::string text() const;
 
  private:
-  // A struct that is being written, and where in it.
-  struct Place {
-    const Struct* in = nullptr;
-    const Field* at = nullptr;
-    std::size_t elements = 0;  // how many elements of the list at `at` have begun
-  };
-
-  Limits();
-  void expected(const std::string& instead);
-
-  std::vector<Place> places_;
-  const Struct* root_ = nullptr;
-  std::string wrong_;
+  std::string path_, what_;
 };
 
+bool is_number_within_limits(const Field& field, std::int64_t number, Mistake& mistake);
+bool is_within_limits(const Field& field, const std::string& text, Mistake& mistake);
+
+// For a whole request, `field` is Field().
 template <class T>
-std::string wrong_with(const T& request, const Struct& as) {
-  Limits& limits = Limits::of_this_thread();
-  limits.begin(as);
-  request.write(&limits);
-  return limits.end();
+bool is_within_limits(const Field& field, const T& value, Mistake& mistake) {
+  if constexpr (std::is_enum_v<T>) {
+    return words_of(value).contains(value) ||
+           mistake.expected(field.expected_of_value, std::to_string(value));
+  } else if constexpr (std::is_integral_v<T>) {
+    return is_number_within_limits(field, value, mistake);
+  } else if constexpr (is_list<T>) {
+    if (value.size() > field.count)
+      return mistake.expected(field.expected, std::to_string(value.size()) + " elements");
+    for (std::size_t i = 0; i < value.size(); ++i)
+      if (!is_within_limits(field, value[i], mistake)) return mistake.in_element(i);
+    return true;
+  } else {
+    return visit_fields(value, [&](const Field& each, const auto& inner, bool is_set) {
+      const bool is_good =
+          is_set ? is_within_limits(each, inner, mistake) : !each.is_needed || mistake.missing(each);
+      return is_good || mistake.in(each);
+    });
+  }
 }
 
 }  // namespace vow::calls

@@ -1,10 +1,10 @@
-// The description of all that HTTP offers, docs/openapi.json, made of the interface file.
+// The description of the HTTP interface, as thrift/openapi.py has written it during the build.
 #pragma once
 
-#include <string>
+#include <string_view>
 
 namespace vow::calls {
 
-[[nodiscard]] std::string openapi();
+extern const std::string_view openapi;
 
 }  // namespace vow::calls

@@ -14,30 +14,14 @@
 namespace vow::cli {
 namespace {
 
-const calls::Struct& answer_of(const char* call) {
-  return *calls::Contract::of_clients().method(call).answers;
-}
-
 template <class T>
-T read_as(const calls::Struct& is, const Json& json) {
+T read_as(const Json& json) {
   const auto object = json::parse_object(json.pretty());
   if (!object) throw NotUnderstood(object.error());
-  calls::JsonReader reader(is, *object);
   T read;
-  try {
-    read.read(&reader);
-  } catch (const apache::thrift::TException& wrong) {
-    throw NotUnderstood(fmt::format("it may be of another version: {}", wrong.what()));
-  }
+  if (calls::Mistake mistake; !calls::from_json({}, *object, read, mistake))
+    throw NotUnderstood("it may be of another version: " + mistake.text());
   return read;
-}
-
-template <class T>
-Json json_of(const calls::Struct& is, const T& from) {
-  std::string text;
-  calls::JsonWriter writer(is, text);
-  from.write(&writer);
-  return Json::parse(text);
 }
 
 std::string path_of(const wire::SearchHistory& about) {
@@ -63,7 +47,7 @@ wire::History ask_one(const Client& client, const Endpoint& at, const std::strin
   wire::History all;
   while (true) {
     const Json json = client.get_at(at, what, path_of(about)).json;
-    auto found = read_as<wire::History>(answer_of("search_history"), json);
+    auto found = read_as<wire::History>(json);
     for (auto& each : found.transactions) merged.add(std::move(each));
     for (auto& each : found.sagas) merged.add(std::move(each));
     all.node = found.node;
@@ -135,20 +119,20 @@ Past ask_for_past(const Client& client, const std::string& what, wire::SearchHis
   return past;
 }
 
-Json to_json(const wire::History& history) { return json_of(answer_of("search_history"), history); }
+Json to_json(const wire::History& history) { return Json::parse(calls::to_json(history)); }
 
 namespace {
 
 // None: nobody knows it.
 template <class T>
-std::optional<Json> merged_with(const std::optional<Json>& known, const char* call,
-                                std::vector<T> wire::History::*kind, wire::History past) {
+std::optional<Json> merged_with(const std::optional<Json>& known, std::vector<T> wire::History::*kind,
+                                wire::History past) {
   history::Merged merged;
   for (T& each : past.*kind) merged.add(std::move(each));
-  if (known) merged.add(read_as<T>(answer_of(call), *known));
+  if (known) merged.add(read_as<T>(*known));
   merged.move_to(past, 1);
   if ((past.*kind).empty()) return std::nullopt;
-  return json_of(answer_of(call), (past.*kind).front());
+  return Json::parse(calls::to_json((past.*kind).front()));
 }
 
 }  // namespace
@@ -176,9 +160,8 @@ Json find_also_in_past(const Context& context, wire::Kind::type kind, const std:
     about.__set_kind(kind);
     Past past = ask_for_past(client, fmt::format("cannot look for {}", id), about);
     for (const std::string& each : past.remarks) remark(each);
-    auto more =
-        is_saga ? merged_with(found, "show_saga", &wire::History::sagas, std::move(past.found))
-                : merged_with(found, "show_transaction", &wire::History::transactions, std::move(past.found));
+    auto more = is_saga ? merged_with(found, &wire::History::sagas, std::move(past.found))
+                        : merged_with(found, &wire::History::transactions, std::move(past.found));
     if (more) return *std::move(more);
   } catch (const CommandFailed& failed) {
     remark(failed.complaint().why);

@@ -85,9 +85,7 @@ Response refuse(const wire::Problem& problem, int status) {
   Response response;
   response.status = status != 0 ? status : status_of(problem.code);
   if (response.status == 503) response.retry_after_s = 1;
-  calls::JsonWriter writer(calls::Contract::of_clients().structs().at("Problem"), response.body);
-  problem.write(&writer);
-  response.body += "\n";
+  response.body = calls::to_json(problem) + "\n";
   return response;
 }
 

@@ -26,7 +26,7 @@ struct Response {
   int status = 200;
   std::string type = "application/json";
   std::string body;
-  std::string allow;                // of 405: which methods there are
+  std::string allow{};              // of 405: which methods there are
   std::uint32_t retry_after_s = 0;  // 0: not said
   std::string policy{};             // of a page: its Content-Security-Policy
 };

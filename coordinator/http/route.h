@@ -5,12 +5,11 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
 
-#include "coordinator/calls/calls.h"
+#include "coordinator/calls/call.h"
 #include "coordinator/http/message.h"
 #include "coordinator/http/server.h"
 
@@ -27,37 +26,21 @@ struct DeferredResponse {
 };
 using Answer = std::variant<Response, DeferredResponse>;
 
-struct Route;
+// The values of a pattern's {names}, and those of the query.
+using Parameters = std::vector<std::pair<std::string, std::string>>;
 
 // What a route's function is given to answer one request.
 struct RequestContext {
   const Options& options;
   dispatch::Loop& loop;
   const Request& request;
-  const Route& route;
-  // The values of the pattern's {names}, and those of the query.
-  std::vector<std::pair<std::string, std::string>> parameters;
+  const calls::Entry* call;  // if the route is one of the interface
+  Parameters parameters;
   // For the loop to call, once, when its part is done.
   std::function<void()> done;
   // The server's own figures as Prometheus' text, for /metrics.
   std::function<std::string()> own_metrics;
 };
-
-struct Route {
-  std::string verb;
-  std::string pattern;  // "/v1/transactions/{xid}/votes"
-  Answer (*answer)(const RequestContext&) = nullptr;
-  const calls::Entry* call = nullptr;  // of the interface
-};
-
-// The route for a method and path, and the values of its {names}. If there is none, `allowed` has the methods
-// of this path, or is empty if there is no such path.
-struct Found {
-  const Route* route = nullptr;
-  std::vector<std::pair<std::string, std::string>> captured;
-  std::string allowed;
-};
-[[nodiscard]] Found find_route(std::string_view verb, const std::vector<std::string>& segments);
 
 // A loop that takes longer to answer is not healthy.
 inline constexpr std::chrono::milliseconds loop_patience{1000};

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <functional>
-#include <string>
+#include <string_view>
 
 #include "coordinator/http/figures.h"
 #include "coordinator/http/route.h"
@@ -11,8 +11,8 @@ namespace vow::http {
 
 // The labels under which a request is counted. They are never its path: there are too many different ones.
 struct RouteLabels {
-  std::string verb = "other";
-  std::string pattern = "other";
+  std::string_view verb = "other";
+  std::string_view pattern = "other";
 };
 
 class Router {

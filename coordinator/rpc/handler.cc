@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/base/check.h"
-#include "coordinator/calls/calls.h"
+#include "coordinator/calls/call.h"
 
 namespace vow::rpc {
 
@@ -28,13 +28,7 @@ std::uint64_t number_of_connection(const CallId& id) {
 struct Incoming {
   const calls::Entry& entry;
   std::shared_ptr<calls::Call> call;
-  void read(calls::Protocol* from) { call = entry.read(entry.method, *from, calls::Form::message); }
-};
-
-// Has the write() that MessageWriter calls.
-struct Outgoing {
-  const calls::Call& call;
-  void write(calls::Protocol* to) const { call.write_result(*to); }
+  void read(calls::Protocol* from) { call = entry.from_thrift(*from); }
 };
 
 using Called = std::shared_ptr<calls::Call>;
@@ -59,7 +53,7 @@ struct Handler::PerIo {
   void answer(network::Io& io, const Called& call) {
     std::string* out = io.begin_answer(call->id);
     if (out == nullptr) return;
-    writer.write(*out, protocol::T_REPLY, call->method().name, call->id.seqid, Outgoing{*call});
+    writer.write(*out, protocol::T_REPLY, call->method.name, call->id.seqid, *call);
     io.end_answer(call->id);
   }
 };
@@ -74,8 +68,7 @@ struct Handler::Shared {
   std::vector<std::shared_ptr<network::Io>> ios;
 
   void answer(std::size_t io, const Called& call) {
-    if (const std::string act = call->act(); !act.empty())
-      on_operator_act(act + ": " + calls::came_to(*call));
+    if (!call->act.empty()) on_operator_act(call->act + ": " + call->came_to());
     per_io[io]->answer(*ios[io], call);
   }
   void hand_back(const std::shared_ptr<Shared>& self) {
@@ -114,8 +107,8 @@ std::string Handler::call(network::Io& io, CallId id, network::Bytes message) {
   if (!head) return "it is no message of Thrift's binary protocol";
   if (head->type != protocol::T_CALL) return "it is no call";
   id.seqid = head->seqid;
-  const calls::Entry* const entry = calls::find_call(head->name);
-  if (entry == nullptr) {
+  const auto entry = calls::all_calls().find(head->name);
+  if (entry == calls::all_calls().end()) {
     if (std::string* out = io.begin_answer(id)) {
       using apache::thrift::TApplicationException;
       const std::string name(head->name.substr(0, 64));
@@ -126,20 +119,19 @@ std::string Handler::call(network::Io& io, CallId id, network::Bytes message) {
     }
     return {};
   }
-  Incoming incoming{*entry, nullptr};
-  if (std::string why = own.reader.read(incoming); !why.empty()) return entry->method.name + ": " + why;
+  Incoming incoming{entry->second, nullptr};
+  if (std::string why = own.reader.read(incoming); !why.empty())
+    return fmt::format("{}: {}", entry->first, why);
   Called& call = incoming.call;
   call->id = id;
-  if (!options_.takes_operator_acts && !call->act().empty() && !call->is_answered()) {
-    call->refuse({.code = dispatch::Problem::Code::invalid,
-                  .what = "operators act by HTTP, or here if client.operators is set",
-                  .leader = {}});
+  if (!options_.takes_operator_acts && !call->act.empty() && !call->is_answered()) {
+    call->refuse(wire::ProblemCode::invalid, "operators act by HTTP, or here if client.operators is set");
   }
   if (call->is_answered()) {
     own.answer(io, call);
     return {};
   }
-  if (dispatch::Poll* poll = call->as_poll()) own.polls(id, *poll);
+  if (call->poll != nullptr) own.polls(id, *call->poll);
   own.burst.push_back(std::move(call));
   return {};
 }
@@ -175,9 +167,8 @@ void Handler::end_of_burst(network::Io& io) {
   if (room && loop_.post(task)) return;
   shared_->waiting.fetch_sub(count, std::memory_order_relaxed);
   for (const Called& each : *burst) {
-    each->refuse({.code = dispatch::Problem::Code::overloaded,
-                  .what = "too much waits for this coordinator already: try again later",
-                  .leader = {}});
+    each->refuse(wire::ProblemCode::overloaded,
+                 "too much waits for this coordinator already: try again later");
     own.answer(io, each);
   }
 }

@@ -1,6 +1,4 @@
 // Thrift and HTTP differ in bytes and in nothing else, and the interface file says what the code says.
-#include "coordinator/calls/calls.h"
-
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
@@ -11,6 +9,7 @@
 #include <thrift/transport/TBufferTransports.h>
 
 #include "coordinator/base/random.h"
+#include "coordinator/calls/call.h"
 #include "coordinator/calls/json.h"
 #include "coordinator/calls/openapi.h"
 #include "coordinator/json/json.h"
@@ -23,17 +22,16 @@ namespace {
 using http::FakeCoordinator;
 
 template <class Own>
-void expect_the_same_words(const std::string& enumeration) {
-  for (const auto& [number, word] : Contract::of_clients().enumerations().at(enumeration))
-    EXPECT_EQ(name(static_cast<Own>(number)), word) << enumeration << " " << number;
+void expect_the_same_words(const std::map<int, const char*>& words) {
+  for (const auto& [number, word] : words) EXPECT_EQ(name(static_cast<Own>(number)), word);
 }
 
 TEST(Interface, HasTheWordsOfTheCoordinator) {
-  expect_the_same_words<txn::Verdict>("Verdict");
-  expect_the_same_words<txn::Reason>("Reason");
-  expect_the_same_words<txn::Action>("Action");
-  expect_the_same_words<dispatch::Problem::Code>("ProblemCode");
-  const auto& reasons = Contract::of_clients().enumerations().at("Reason");
+  expect_the_same_words<txn::Verdict>(wire::_Verdict_VALUES_TO_NAMES);
+  expect_the_same_words<txn::Reason>(wire::_Reason_VALUES_TO_NAMES);
+  expect_the_same_words<txn::Action>(wire::_Action_VALUES_TO_NAMES);
+  expect_the_same_words<dispatch::Problem::Code>(wire::_ProblemCode_VALUES_TO_NAMES);
+  const auto& reasons = wire::_Reason_VALUES_TO_NAMES;
   for (int reason = 0; reason < 64; ++reason) {
     const bool is_known =
         reason == 0 || name(static_cast<txn::Reason>(reason)) != name(static_cast<txn::Reason>(63));
@@ -41,18 +39,29 @@ TEST(Interface, HasTheWordsOfTheCoordinator) {
   }
 }
 
-TEST(Interface, HasACallForEachMethod) {
-  for (const Method& method : Contract::of_clients().methods())
-    EXPECT_NE(find_call(method.name), nullptr) << method.name;
+// What passes the limits is converted without another check.
+TEST(Interface, HasTheLimitsOfTheCoordinator) {
+  const std::map<std::string_view, std::uint64_t> largest{{"nonce", txn::nonce_max},
+                                                          {"session", txn::session_number_max},
+                                                          {"resource", txn::resource_name_size_max}};
+  for (const auto& [name, entry] : all_calls()) {
+    for (const Field& field : entry.method.takes) {
+      if (!largest.contains(field.name)) continue;
+      EXPECT_EQ(field.max, largest.at(field.name)) << name << ": " << field.name;
+    }
+  }
+  EXPECT_EQ(fields_of(wire::Preparation())[1].max, txn::nonce_max);
+  EXPECT_EQ(fields_of(wire::Served())[0].max, txn::resource_name_size_max);
+  EXPECT_EQ(fields_of(wire::Commit())[3].count, sagas::sagas_of_transaction_max);
 }
 
 // After a wanted change, VOW_REWRITE_DOCS=1 writes the page again.
 TEST(Interface, IsDescribedInDocs) {
   const std::string path = "docs/openapi.json";
-  if (std::getenv("VOW_REWRITE_DOCS") != nullptr) std::ofstream(path) << openapi();
+  if (std::getenv("VOW_REWRITE_DOCS") != nullptr) std::ofstream(path) << openapi;
   std::stringstream page;
   page << std::ifstream(path).rdbuf();
-  EXPECT_TRUE(page.str() == openapi())
+  EXPECT_TRUE(page.str() == openapi)
       << "docs/openapi.json is out of date: VOW_REWRITE_DOCS=1 writes it again";
 }
 
@@ -65,10 +74,7 @@ std::string came_of(const std::shared_ptr<Call>& call) {
     // What was got is shown as it was sent.
     return problem->why.substr(0, problem->why.find(", got"));
   }
-  std::string json;
-  JsonWriter writer(*call->method().answers, json);
-  call->write_answer(writer);
-  return json;
+  return call->answer_as_json();
 }
 
 template <class Arguments, class Request>
@@ -78,23 +84,12 @@ std::string by_thrift(const char* name, const Request& request) {
   Arguments arguments;
   arguments.request = request;
   arguments.write(&bytes);
-  const Entry& entry = *find_call(name);
-  return came_of(entry.read(entry.method, bytes, Form::message));
+  return came_of(all_calls().at(name).from_thrift(bytes));
 }
 
 template <class Request>
 std::string by_json(const char* name, const Request& request) {
-  const Entry& entry = *find_call(name);
-  std::string text;
-  JsonWriter writer(*entry.method.takes, text);
-  request.write(&writer);
-  JsonReader reader(*entry.method.takes, *json::parse_object(text));
-  try {
-    return came_of(entry.read(entry.method, reader, Form::alone));
-  } catch (const apache::thrift::TException& wrong) {
-    const std::string why = wrong.what();
-    return why.substr(0, why.find(", got"));
-  }
+  return came_of(all_calls().at(name).from_json(*json::parse_object(to_json(request))));
 }
 
 // Values that are good, at a limit, and beyond it.
@@ -116,14 +111,6 @@ class Values {
   Random random_{20'261'217};
 };
 
-// What takes a request quickly looks at the limits by itself.
-template <class Own, class Request>
-void expect_agreement(const Request& request, const char* as) {
-  Own own;
-  const std::string wrong = wrong_with(request, Contract::of_clients().structs().find(as)->second);
-  EXPECT_EQ(take(request, own), wrong.empty()) << as << ": " << wrong;
-}
-
 TEST(Calls, ComeToTheSameBothWays) {
   Values some;
   std::map<std::string, int> came;
@@ -141,15 +128,15 @@ TEST(Calls, ComeToTheSameBothWays) {
     vote.session = some.number({0, 5, (1ll << 56) - 1, 1ll << 56, 7});
     vote.enlistment = some.number({0, -1, 5});
     compare(by_thrift<wire::Coordinator_vote_args>("vote", vote), by_json("vote", vote));
-    vote.ballot = static_cast<wire::Ballot::type>(some.number({0, 1, 2, 3, 4}));
-    expect_agreement<txn::Vote>(vote, "Vote");
+    vote.ballot = static_cast<wire::Ballot::type>(some.number({0, 4}));
+    EXPECT_THAT(by_thrift<wire::Coordinator_vote_args>("vote", vote), ::testing::HasSubstr(": expected "));
 
     wire::Enlistment enlistment;
     enlistment.xid = vote.xid;
     enlistment.branch = vote.branch;
     enlistment.resource = vote.resource;
     enlistment.session = vote.session;
-    expect_agreement<txn::Enlistment>(enlistment, "Enlistment");
+    compare(by_thrift<wire::Coordinator_enlist_args>("enlist", enlistment), by_json("enlist", enlistment));
 
     wire::Commit commit;
     commit.xid = some.xid();
@@ -160,12 +147,11 @@ TEST(Calls, ComeToTheSameBothWays) {
     }
     commit.wait_finished_ms = static_cast<std::int32_t>(some.number({0, 1, 3'600'000, 3'600'001}));
     compare(by_thrift<wire::Coordinator_commit_args>("commit", commit), by_json("commit", commit));
-    expect_agreement<dispatch::Commit>(commit, "Commit");
 
     wire::Rollback rollback;
     rollback.xid = commit.xid;
     rollback.wait_finished_ms = commit.wait_finished_ms;
-    expect_agreement<dispatch::Rollback>(rollback, "Rollback");
+    compare(by_thrift<wire::Coordinator_rollback_args>("rollback", rollback), by_json("rollback", rollback));
 
     wire::Question question;
     question.xid = some.xid();
@@ -185,7 +171,7 @@ TEST(Calls, ComeToTheSameBothWays) {
   EXPECT_GT(came.size(), 12u) << "good and bad of many kinds";
 }
 
-// A field that is missing has its default there, so what needs to be said is looked for.
+// Thrift itself gives a missing field a value, and says nothing.
 TEST(Calls, ByThriftMustSayWhetherABranchCommitted) {
   struct Forgetful : wire::Force {
     std::uint32_t write(apache::thrift::protocol::TProtocol* to) const {
@@ -206,8 +192,16 @@ TEST(Calls, ByThriftMustSayWhetherABranchCommitted) {
   bytes.writeFieldBegin("request", apache::thrift::protocol::T_STRUCT, 1);
   force.write(&bytes);
   bytes.writeFieldStop();
-  const Entry& entry = *find_call("force");
-  EXPECT_EQ(came_of(entry.read(entry.method, bytes, Form::message)), "committed: expected true or false");
+  EXPECT_EQ(came_of(all_calls().at("force").from_thrift(bytes)), "committed: expected true or false");
+}
+
+TEST(Calls, RefuseACommitOfAStepWhoseBranchIsNoStep) {
+  wire::Commit commit;
+  commit.xid = commit.step.xid = to_string(FakeCoordinator::some_xid());
+  commit.step.branch = "a";
+  commit.__isset.step = true;
+  EXPECT_EQ(by_thrift<wire::Coordinator_commit_args>("commit", commit),
+            "step.branch: expected the branch of a step's command");
 }
 
 }  // namespace

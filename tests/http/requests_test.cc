@@ -96,7 +96,7 @@ std::vector<Wrong> others() {
        "preparations[1].nonce: expected a whole number from 0 to 1099511627775, got -1"},
       {"unknown_within", "POST", transaction("/commit"),
        R"({"preparations":[{"branch":"a","nonce":1,"nonse":2}]})",
-       "in preparations[0] there is no field \"nonse\"; did you mean \"nonce\"?"},
+       "preparations[0]: there is no field \"nonse\"; did you mean \"nonce\"?"},
       {"no_list", "POST", transaction("/commit"), R"({"preparations":{}})",
        "preparations: expected a list of at most 10000 elements, got an object"},
       {"no_element", "POST", transaction("/commit"), R"({"preparations":[3]})",

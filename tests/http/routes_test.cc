@@ -1,6 +1,7 @@
 // Each call of the interface that HTTP offers is there, and takes all of its fields.
 #include <map>
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "coordinator/calls/openapi.h"
@@ -104,17 +105,18 @@ TEST(Routes, AnswerEachCallWithAllThatItTakes) {
     };
   });
   std::size_t offered = 0;
-  for (const calls::Method& method : calls::Contract::of_clients().methods()) {
+  for (const auto& [name, entry] : calls::all_calls()) {
+    const calls::Method& method = entry.method;
     if (method.verb.empty()) continue;
     ++offered;
-    const std::string operation = method.verb + " " + method.path;
+    const std::string operation = fmt::format("{} {}", method.verb, method.path);
     ASSERT_TRUE(examples().contains(operation)) << "this test has an example for each: " << operation;
     const Example& example = examples().at(operation);
-    for (const calls::Field& field : method.takes->fields) {
-      const bool is_said = (example.path + method.path + example.body).find(field.name) != std::string::npos;
+    for (const calls::Field& field : method.takes) {
+      const bool is_said = (example.path + operation + example.body).find(field.name) != std::string::npos;
       EXPECT_TRUE(is_said) << operation << ": the example has no " << field.name;
     }
-    const Reply reply = call(front.port(), method.verb, example.path, example.body);
+    const Reply reply = call(front.port(), std::string(method.verb), example.path, example.body);
     EXPECT_EQ(reply.status, 200) << operation << ": " << reply.body;
   }
   EXPECT_EQ(offered, examples().size());
@@ -122,7 +124,7 @@ TEST(Routes, AnswerEachCallWithAllThatItTakes) {
 
 TEST(Routes, SayWhatTheyAre) {
   Front front;
-  EXPECT_EQ(front.get("/v1/openapi.json").body, calls::openapi());
+  EXPECT_EQ(front.get("/v1/openapi.json").body, calls::openapi);
 }
 
 }  // namespace

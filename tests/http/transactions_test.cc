@@ -1,7 +1,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/calls/contract.h"
 #include "tests/http/front.h"
 
 namespace vow::http {
@@ -137,7 +136,7 @@ TEST(Transactions, EveryVerdictAndReasonGoesByItsName) {
   Front front;
   for (int verdict = 1; verdict <= 12; ++verdict) {
     if (static_cast<Verdict>(verdict) == Verdict::ask_leader) continue;
-    for (const auto& [reason, word] : calls::Contract::of_clients().enumerations().at("Reason")) {
+    for (const auto& [reason, word] : wire::_Reason_VALUES_TO_NAMES) {
       const txn::Answer answer{static_cast<Verdict>(verdict), static_cast<Reason>(reason), 3};
       front.with([&](FakeCoordinator& coordinator) {
         coordinator.on_outcome = [&](const auto&, const auto&, auto) { return answer; };

@@ -3,7 +3,7 @@
 
 packages_of() { # VERB
   local build=(
-    g++ cmake ninja-build ccache mold pkg-config
+    g++ cmake ninja-build ccache mold pkg-config python3
     libfmt-dev libsqlite3-dev libxxhash-dev
     thrift-compiler libthrift-dev libboost-dev libevent-dev libssl-dev zlib1g-dev
     libpoco-dev libcurl4-openssl-dev prometheus-cpp-dev libgoogle-glog-dev libcli11-dev
@@ -18,11 +18,10 @@ packages_of() { # VERB
     compose-test) echo docker.io docker-compose curl sqlite3 ;;
     # The first program makes its databases with sqlite3.
     install) echo "${build[@]}" sqlite3 ;;
-    # The couriers of the shop are in Python.
-    demo) echo "${build[@]}" sqlite3 python3 ;;
-    demo_with_servers) echo "${build[@]}" "${databases[@]}" python3 ;;
+    demo) echo "${build[@]}" sqlite3 ;;
+    demo_with_servers) echo "${build[@]}" "${databases[@]}" ;;
     # What the guide builds, it builds with make.
-    test) echo "${build[@]}" "${databases[@]}" make python3 ;;
+    test) echo "${build[@]}" "${databases[@]}" make ;;
     console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter ;;
     npm) echo npm ;;
     bench) echo "${build[@]}" "${databases[@]}" ;;
