@@ -735,9 +735,9 @@ struct Force {
 
 struct AddMember {
   1: string node (check = "node"),
-  2: string peer (check = "address"),
-  3: optional string client (check = "address"),
-  4: optional string http (check = "address"),
+  2: string peer (check = "address", max = "300"),
+  3: optional string client (check = "address", max = "300"),
+  4: optional string http (check = "address", max = "300"),
   5: string who (min = "1", max = "128"),
   6: string why (min = "1", max = "1024"),
 }

@@ -9,7 +9,7 @@ CHECKS = {
     'and ".1" and so on for its later sagas',
     "branch": "a branch's name, 1 to 10 characters of a-z, 0-9, _ and -",
     "node": "a node's id, a decimal number above 0 as text",
-    "address": "an address, host:port",
+    "address": "an address, host:port, of at most {max} bytes",
     "name": "a name of 1 to {max} bytes without control characters",
     "state": "a transaction's state, such as open, committing or rolled_back",
 }

@@ -3,7 +3,7 @@ add_custom_command(
   OUTPUT openapi.cc
   COMMAND ${CMAKE_COMMAND} -DFROM=${openapi} -DTO=openapi.cc -DHEADER=coordinator/calls/openapi.h
           -DNAMESPACE=vow::calls -DNAME=openapi -P ${PROJECT_SOURCE_DIR}/cmake/embed.cmake
-  DEPENDS vow_thrift_client ${openapi} ${PROJECT_SOURCE_DIR}/cmake/embed.cmake
+  DEPENDS ${openapi} ${PROJECT_SOURCE_DIR}/cmake/embed.cmake
   COMMENT "Embedding openapi.json")
 
 vow_library(calls
