@@ -41,7 +41,9 @@ class TypedCall final : public Call {
       std::conditional_t<is_verdict, txn::Answer, std::conditional_t<is_poll, dispatch::Polled, WireAnswer>>;
 
  public:
-  explicit TypedCall(std::size_t requests) : Call(described, requests), exchanges_(requests) {}
+  explicit TypedCall(std::size_t requests) : Call(described, requests) {
+    if constexpr (is_batch) exchanges_.resize(requests);
+  }
 
   static std::shared_ptr<Call> from_thrift(Protocol& from) {
     Arguments arguments;
@@ -141,7 +143,7 @@ class TypedCall final : public Call {
     Request request{};
     Answer answer{};
   };
-  std::vector<Exchange> exchanges_;
+  std::conditional_t<is_batch, std::vector<Exchange>, std::array<Exchange, 1>> exchanges_;
 };
 
 }  // namespace vow::calls

@@ -10,66 +10,32 @@ namespace {
 
 constexpr std::string_view digits = "0123456789abcdefghijklmnopqrstuv";
 
-constexpr std::array<std::int8_t, 256> make_values() {
-  std::array<std::int8_t, 256> values{};
-  for (auto& value : values) value = -1;
-  for (std::size_t i = 0; i < digits.size(); ++i) {
-    values[static_cast<unsigned char>(digits[i])] = static_cast<std::int8_t>(i);
-  }
+// What is no digit has all bits set, also those above its group.
+constexpr std::array<std::uint64_t, 256> make_values() {
+  std::array<std::uint64_t, 256> values{};
+  values.fill(~0ull);
+  for (std::size_t i = 0; i < digits.size(); ++i) values[static_cast<unsigned char>(digits[i])] = i;
   return values;
 }
 constexpr auto value_of = make_values();
 
-// The highest bits of each value are written and read first, five to a character.
-class Printer {
- public:
-  explicit Printer(std::string& out) : out_(out) {}
-  void put(std::uint64_t value, unsigned bits) {
-    held_ = held_ << bits | value;
-    count_ += bits;
-    while (count_ >= 5) out_.push_back(digits[held_ >> (count_ -= 5) & 31]);
-  }
-
- private:
-  std::string& out_;
-  std::uint64_t held_ = 0;
-  unsigned count_ = 0;
-};
-
-class Scanner {
- public:
-  explicit Scanner(std::string_view text) : text_(text) {}
-  template <class U>
-  void get(U& value, unsigned bits) {
-    while (count_ < bits) {
-      const std::int8_t five = value_of[static_cast<unsigned char>(text_[at_++])];
-      if (five < 0) ok_ = false;
-      held_ = held_ << 5 | static_cast<std::uint64_t>(five & 31);
-      count_ += 5;
-    }
-    value = static_cast<U>(held_ >> (count_ -= bits) & ((1ull << bits) - 1));
-  }
-  [[nodiscard]] bool ok() const { return ok_; }
-
- private:
-  std::string_view text_;
-  std::size_t at_ = 0;
-  std::uint64_t held_ = 0;
-  unsigned count_ = 0;
-  bool ok_ = true;
-};
-
-// All fields in their printed order, with their widths.
+// Calls `each` with all fields in their printed order: the field, the number of bits before it, and its width.
 template <class Each, class Xid_>
 void for_each_field(Xid_& xid, Each each) {
-  each(xid.cell, 32);
-  each(xid.incarnation, 24);
-  each(xid.term, 28);
-  each(xid.begin_ms, 42);
-  each(xid.timeout_s, 18);
-  each(xid.session, 28);
-  each(xid.sequence, 28);
+  each(xid.cell, 0, 32);
+  each(xid.incarnation, 32, 24);
+  each(xid.term, 56, 28);
+  each(xid.begin_ms, 84, 42);
+  each(xid.timeout_s, 126, 18);
+  each(xid.session, 144, 28);
+  each(xid.sequence, 172, 28);
 }
+
+// The 200 bits of an xid, the highest first, in groups of eight characters. No field touches more than two
+// groups. The sixth group is for fields that begin in the fifth.
+using Groups = std::array<std::uint64_t, 6>;
+using TwoGroups = __uint128_t;
+constexpr unsigned group_bits = 40;
 
 std::uint64_t mixed(std::uint64_t v) {
   v = (v ^ v >> 31) * 0x9e3779b97f4a7c15ull;
@@ -86,22 +52,31 @@ std::strong_ordering Xid::operator<=>(const Xid& other) const {
 }
 
 std::string to_string(const Xid& xid) {
-  std::string text;
-  text.reserve(Xid::text_size);
-  Printer printer(text);
-  for_each_field(xid, [&](std::uint64_t value, unsigned bits) {
+  Groups groups{};
+  for_each_field(xid, [&](std::uint64_t value, unsigned at, unsigned bits) {
     VOW_CHECK(value >> bits == 0, "{} does not fit {} bits of an xid", value, bits);
-    printer.put(value, bits);
+    const TwoGroups two = TwoGroups{value} << (2 * group_bits - at % group_bits - bits);
+    groups[at / group_bits] |= static_cast<std::uint64_t>(two >> group_bits);
+    groups[at / group_bits + 1] |= static_cast<std::uint64_t>(two) & ((1ull << group_bits) - 1);
   });
-  return text;
+  std::array<char, Xid::text_size> text;
+#pragma GCC unroll 40
+  for (std::size_t i = 0; i < text.size(); ++i) text[i] = digits[groups[i / 8] >> 5 * (7 - i % 8) & 31];
+  return {text.data(), text.size()};
 }
 
 std::optional<Xid> parse_xid(std::string_view text) {
   if (text.size() != Xid::text_size) return std::nullopt;
+  Groups groups{};
+#pragma GCC unroll 40
+  for (std::size_t i = 0; i < Xid::text_size; ++i)
+    groups[i / 8] |= value_of[static_cast<unsigned char>(text[i])] << 5 * (7 - i % 8);
+  if ((groups[0] | groups[1] | groups[2] | groups[3] | groups[4]) >> group_bits != 0) return std::nullopt;
   Xid xid;
-  Scanner scanner(text);
-  for_each_field(xid, [&](auto& value, unsigned bits) { scanner.get(value, bits); });
-  if (!scanner.ok()) return std::nullopt;
+  for_each_field(xid, [&]<class T>(T& value, unsigned at, unsigned bits) {
+    const TwoGroups two = TwoGroups{groups[at / group_bits]} << group_bits | groups[at / group_bits + 1];
+    value = static_cast<T>(two >> (2 * group_bits - at % group_bits - bits) & ((1ull << bits) - 1));
+  });
   return xid;
 }
 
