@@ -38,6 +38,18 @@ TEST(AnXid, ReadsAsItWasPrinted) {
   }
 }
 
+// Databases keep this text in the names of prepared branches.
+TEST(AnXid, KeepsItsText) {
+  const Xid xid{.cell = 0x89abcdef,
+                .incarnation = 0xfedcba,
+                .term = 0x9876543,
+                .timeout_s = 0x31234,
+                .begin_ms = 0x2a5a5a5a5a5,
+                .session = 0xabcdef1,
+                .sequence = 0x8765432};
+  EXPECT_EQ(to_string(xid), "h6lsrrvurit9gtik7ab9d5kmis939audtsc7cl1i");
+}
+
 TEST(AnXid, IsPrintedInDigitsAndLowerCaseLettersThatDatabasesTake) {
   Random random(2);
   for (int i = 0; i < 1'000; ++i) {
