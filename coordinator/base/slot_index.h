@@ -92,7 +92,8 @@ class SlotIndex {
       }
     }
   };
-  static constexpr std::size_t table_count = 1024;
+  // So few that their heads stay in the processor's cache.
+  static constexpr std::size_t table_count = 128;
   // Uses other bits of the hash than those that choose the place within the table.
   static std::size_t table_of(std::size_t hash) { return hash >> 40 & (table_count - 1); }
 

@@ -25,6 +25,7 @@ void put_decide(ByteWriter& out, const txn::Decide& decide) {
 
 std::string write(const txn::Decide& decide) {
   ByteWriter out = begin(Kind::decide);
+  out.reserve(64 + 32 * decide.branches.size());  // enough for short names, so that it need not grow
   put_decide(out, decide);
   return out.take();
 }

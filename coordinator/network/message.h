@@ -33,6 +33,8 @@ class FrameInput final
  public:
   FrameInput();
   void reset(Bytes message);
+  // This one copies directly. TVirtualTransport hides it with a loop that costs a call for each number.
+  using TBufferBase::readAll;
   [[nodiscard]] std::size_t left() const { return static_cast<std::size_t>(rBound_ - rBase_); }
 
  protected:

@@ -71,6 +71,7 @@ Answer OpenTransactions::commit(const Xid& xid, std::vector<Preparation> named, 
 
 Answer OpenTransactions::decide(const Xid& xid, Transaction& transaction, std::uint64_t now_ms) {
   Decide decide{.stamp_ms = now_ms, .xid = xid, .branches = {}};
+  decide.branches.reserve(transaction.branches.size());
   for (const OpenBranch& branch : transaction.branches) {
     if (branch.standing == Standing::prepared)
       decide.branches.push_back({branch.preparation, branch.resource});
