@@ -25,7 +25,7 @@ RUN cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DVOW_BUILD_TEST
 FROM debian:bookworm-slim AS runtime
 RUN apt-get update \
  && apt-get install -y --no-install-recommends \
-      libpoconet80 libpocojson80 libpocoxml80 libpocofoundation80 libsqlite3-0 libxxhash0 libfmt9 libevent-2.1-7 libssl3 libcurl4 \
+      libpoconet80 libpocojson80 libpocofoundation80 libsqlite3-0 libxxhash0 libfmt9 libevent-2.1-7 libssl3 libcurl4 \
       libgoogle-glog0v6 libprometheus-cpp-core1.0 libpqxx-6.4 libmariadb3 \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /usr/share/doc /usr/share/locale \
  && useradd --system --uid 7400 --home-dir /var/lib/vow --create-home --shell /usr/sbin/nologin vow
