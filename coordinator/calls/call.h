@@ -25,7 +25,7 @@ using Protocol = apache::thrift::protocol::TProtocol;
 // others.
 class Call : public std::enable_shared_from_this<Call> {
  public:
-  Call(const Method& method, std::size_t requests) : method(method), requests_(requests) {}
+  Call(const Method& called, std::size_t requests) : method(called), requests_(requests) {}
   virtual ~Call() = default;
 
   // The coordinator need not be asked: the request was wrong, or asks for nothing.
