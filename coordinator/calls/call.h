@@ -50,7 +50,7 @@ class Call : public std::enable_shared_from_this<Call> {
   CallId id;                          // for the server of the connection: where the call came from
 
  protected:
-  // It leads to one call of settle(), at once or later.
+  // Passes one request to its handler. When that answers, at once or later, settle() is called once.
   virtual void ask(dispatch::Coordinator& at, std::size_t nth) = 0;
   void settle(const dispatch::Coordinator& at, std::size_t nth, const dispatch::Problem* problem);
   void refuse(std::size_t nth, wire::ProblemCode::type code, const std::string& why);
@@ -71,7 +71,7 @@ struct Entry {
   std::shared_ptr<Call> (*from_thrift)(Protocol& from);  // throws TException if it cannot be read
   std::shared_ptr<Call> (*from_json)(const json::Object& from);
 };
-// By their names.
+// Has an entry for each method of the interface file, under the method's name.
 [[nodiscard]] const std::unordered_map<std::string_view, Entry>& all_calls();
 
 }  // namespace vow::calls

@@ -9,7 +9,7 @@
 
 namespace vow::calls {
 
-// Names what an operator's act is about. These are the words of the request that have a fixed form.
+// Describes an operator's act for the log: the call, the ids and names in its request, who asked, and why.
 template <class Request>
 std::string describe_act(std::string_view call, const Request& request) {
   std::string text(call);
@@ -22,6 +22,7 @@ std::string describe_act(std::string_view call, const Request& request) {
   return fmt::format("{} by {} ({})", text, request.who, request.why);
 }
 
+// Only for decltype: the type of a list's elements, or the type itself if it is no list.
 template <class T>
 T element_of(T);
 template <class T>
@@ -79,7 +80,7 @@ class TypedCall final : public Call {
   std::string answer_as_json() const override { return to_json(answer(0)); }
 
  private:
-  // `mistake`: why the request could not be read, if that is so.
+  // If the request could not be read, `mistake` says why, and the request is refused.
   static std::shared_ptr<Call> made_of(std::span<WireRequest> requests, Mistake mistake) {
     auto call = std::make_shared<TypedCall>(requests.size());
     for (std::size_t nth = 0; nth < requests.size(); ++nth) {
