@@ -271,11 +271,9 @@ std::vector<std::string> client_core::served() const {
 // Recovery knows that this branch is in use, from before it is in the database until let_go().
 std::shared_ptr<HeldBranch> client_core::prepare(const std::string& resource, const preparation& as,
                                                  std::unique_ptr<vow::branch>& work) {
-  const std::string name = as.name();
-  {
-    const std::lock_guard lock(mutex_);
-    preparing_.insert(name);
-  }
+  std::unique_lock lock(mutex_);
+  const auto preparing = preparing_.insert(as.xid + as.branch);
+  lock.unlock();
   std::exception_ptr problem;
   auto found = ballot::read_only;
   try {
@@ -285,12 +283,11 @@ std::shared_ptr<HeldBranch> client_core::prepare(const std::string& resource, co
   }
   std::shared_ptr<HeldBranch> held;
   if (!problem && found == ballot::prepared)
-    held = std::make_shared<HeldBranch>(HeldBranch{resource, as, std::move(work)});
-  {
-    const std::lock_guard lock(mutex_);
-    preparing_.erase(name);
-    if (held) held_[name] = held;
-  }
+    held = std::make_shared<HeldBranch>(HeldBranch{resource, work->prepared_as(as), std::move(work)});
+  lock.lock();
+  preparing_.erase(preparing);
+  if (held) held_[held->as.name()] = held;
+  lock.unlock();
   if (problem) std::rethrow_exception(problem);
   if (!held) work->has_ended(std::nullopt);
   work.reset();

@@ -222,7 +222,7 @@ class client_core final : private Probed {
   std::uint64_t connections_ = 0;  // how many there were: the last one may lead to another coordinator
   std::map<std::string, Served> resources_;
   std::map<std::string, std::shared_ptr<HeldBranch>> held_;  // by name
-  std::set<std::string> preparing_;                          // names
+  std::multiset<std::string> preparing_;                     // xid and branch
   // Of sagas. The command is a later one for the same work, to be answered as well.
   std::map<std::string, std::optional<wire::Command>> steps_at_work_;
   std::map<std::string, std::string>

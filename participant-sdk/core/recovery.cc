@@ -178,9 +178,9 @@ client_core::Search client_core::recover(resource& one) {
     if (is_ours && !is_old) search.young_for = std::min(search.young_for, options_.recovery_age - age);
     if (!is_ours || !is_old || left.size() == questions_max) continue;
     const std::lock_guard lock(mutex_);
-    const std::string name = each.which.name();
-    const auto held = held_.find(name);
-    const bool is_in_hand = preparing_.contains(name) || (held != held_.end() && held->second->busy);
+    const auto held = held_.find(each.which.name());
+    const bool is_in_hand = preparing_.contains(each.which.xid + each.which.branch) ||
+                            (held != held_.end() && held->second->busy);
     if (!is_in_hand) left.push_back(each.which);
   }
   ask_and_end(one, connection, left);

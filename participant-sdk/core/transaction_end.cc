@@ -170,7 +170,9 @@ std::vector<transaction::Enlisted*> transaction::prepare() {
       if (core_.clock().now() >= deadline_) throw too_late(xid_, one.resource, "be prepared");
       core_.before(step::prepare, one.resource);
       one.held = core_.prepare(one.resource, one.as, one.work);
-      if (one.held) core_.after(step::prepare, one.resource);
+      if (!one.held) return;
+      one.as = one.held->as;
+      core_.after(step::prepare, one.resource);
     });
   } catch (...) {
     rollback();

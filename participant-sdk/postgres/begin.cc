@@ -17,10 +17,15 @@ std::string prefix_of(const preparation& as) { return "vow." + as.xid + '.' + as
 
 // FNV-1a. Fixed for ever: processes of all versions must choose the same. Two branches that collide are at worst told
 // to come back later.
-std::uint64_t lock_of(const preparation& as) {
+std::int64_t lock_named(const std::string& name) {
   std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char c : prefix_of(as)) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
-  return hash;
+  for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
+  return static_cast<std::int64_t>(hash);
+}
+
+// A condition on pg_locks.
+std::string is_lock(const std::string& name) {
+  return fmt::format("(objsubid = 1 and classid::bigint << 32 | objid::bigint = {})", lock_named(name));
 }
 
 std::string begin_sql(isolation level, std::chrono::milliseconds lock_timeout) {
@@ -35,12 +40,12 @@ std::string begin_sql(isolation level, std::chrono::milliseconds lock_timeout) {
 std::string guard_sql(const preparation& as) {
   const std::string prefix = prefix_of(as);
   return fmt::format(
-      "with guard as (select pg_try_advisory_xact_lock({}) as got) select set_config('{}', '{}', true), "
-      "guard.got, "
+      "with guard as (select pg_try_advisory_xact_lock({}) and pg_try_advisory_xact_lock({}) as got) "
+      "select set_config('{}', '{}', true), guard.got, "
       "(select gid from pg_catalog.pg_prepared_xacts where guard.got is not null and database = "
       "current_database() "
       "and left(gid, {}) = '{}' order by prepared limit 1) from guard",
-      static_cast<std::int64_t>(lock_of(as)), mark, as.name(), prefix.size(), prefix);
+      lock_named(prefix), lock_named(as.name()), mark, as.name(), prefix.size(), prefix);
 }
 
 void roll_back(sql::pool<session>::lease& on) {
@@ -79,10 +84,12 @@ void begin_on(server& in, sql::pool<session>::lease& on, const preparation& as,
 }
 
 std::string is_other_lock(const preparation& as) {
-  const std::uint64_t lock = lock_of(as);
-  return fmt::format(
-      "(classid::bigint, objid::bigint, objsubid) is distinct from ({}::bigint, {}::bigint, 1::smallint)",
-      lock >> 32, lock & 0xffffffff);
+  return fmt::format("not ({} or {})", is_lock(prefix_of(as)), is_lock(as.name()));
+}
+
+std::string request_has_its_lock(const preparation& as) {
+  return fmt::format("exists (select from pg_catalog.pg_locks where locktype = 'advisory' and {})",
+                     is_lock(as.name()));
 }
 
 }  // namespace vow::postgres

@@ -6,6 +6,9 @@
 // nobody else is at work. If not, it finds the prepared name, or another request is still at work. The name is looked
 // for in both cases, since not every preparation had the lock. What the initiator does itself cannot come twice, and
 // needs none.
+//
+// A second lock is named after the request. If the server crashes in PREPARE, a repetition may get the same transaction number,
+// and so the same name (nonce.h). This lock tells whose preparation that is.
 #pragma once
 
 #include <chrono>
@@ -27,7 +30,8 @@ void begin_on(server& in, sql::pool<session>::lease& on, const preparation& as,
 // The name of a setting that is gone if the work has ended its transaction by itself.
 inline constexpr const char* mark = "vow.branch";
 
-// A condition on pg_locks: the row is not the lock of that branch.
+// SQL conditions, for a branch that was begun `as`. The first is about a row of pg_locks: it is neither of these locks.
 [[nodiscard]] std::string is_other_lock(const preparation& as);
+[[nodiscard]] std::string request_has_its_lock(const preparation& as);
 
 }  // namespace vow::postgres

@@ -175,12 +175,12 @@ error ended_otherwise(const preparation& which, const std::string& verb, const s
                 .outcome = outcome::unknown});
 }
 
-error other_server(const preparation& which, const std::string& before, const std::string& now) {
+error other_server(const preparation& which, const std::string& now) {
   return error({.code = "VOW-5223",
                 .what = "the transaction of " + which.name() +
                         " is committed, but nothing of that name is "
-                        "prepared, and this is not the server it was prepared on (" +
-                        before + " before, " + now + " now)",
+                        "prepared, and it was not prepared on the server that answers now (" +
+                        now + ")",
                 .hint = "after a failover or a restore a prepared branch may be lost: check whether its "
                         "work is in the database, then settle the branch with `vow tx resolve`",
                 .xid = which.xid,

@@ -37,7 +37,7 @@ namespace vow::postgres::failures {
 // --- of phase two. Not retryable: the transaction has its outcome; running it again would do it twice
 [[nodiscard]] error not_ended(const preparation& which, const std::string& verb, const std::string& words);
 [[nodiscard]] error ended_otherwise(const preparation& which, const std::string& verb, const std::string& as);
-[[nodiscard]] error other_server(const preparation& which, const std::string& before, const std::string& now);
+[[nodiscard]] error other_server(const preparation& which, const std::string& now);
 
 // --- of local transactions that are recorded
 [[nodiscard]] error not_done(const preparation& as, const sql::problem& why);

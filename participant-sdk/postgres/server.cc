@@ -1,6 +1,7 @@
 #include "participant-sdk/postgres/server.h"
 
 #include <algorithm>
+#include <optional>
 #include <thread>
 
 #include <fmt/format.h>
@@ -8,6 +9,7 @@
 
 #include "participant-sdk/postgres/begin.h"
 #include "participant-sdk/postgres/check.h"
+#include "participant-sdk/postgres/nonce.h"
 #include "participant-sdk/postgres/xa_branch.h"
 #include "participant-sdk/sql/cells.h"
 
@@ -17,12 +19,27 @@ namespace {
 // Fixed for ever: processes of all versions must choose the same.
 constexpr std::int64_t recovery_lock = 0x766f772e'72656376;  // "vow.recv"
 
+std::string verb(bool commits) { return commits ? "commit prepared" : "rollback prepared"; }
+
+// The server has no such name. A branch that a failover has lost is as good as rolled back.
+std::optional<error> problem_if_gone(session& on, bool commits, const preparation& which,
+                                     const identity* home) {
+  const bool is_there = home != nullptr ? *home == on.identity() : was_prepared_at(on.identity(), which);
+  if (!is_there)
+    return commits ? std::optional(failures::other_server(which, on.identity().text())) : std::nullopt;
+  const auto status = on.run("select " + status_sql(which)).rows.at(0)[0];
+  if (status == (commits ? "aborted" : "committed"))
+    return failures::ended_otherwise(which, verb(commits), commits ? "rolled back" : "committed");
+  if (!commits || status == "committed") return std::nullopt;
+  return failures::not_ended(which, verb(commits),
+                             "its name is gone, and the server does not say how it has ended");
+}
+
 }  // namespace
 
 std::unique_ptr<database> open(sql::connect_function connect, options how) {
   refuse_if_unfit(check(connect, how));
   auto made = std::make_unique<server>(std::move(connect), std::move(how));
-  made->take().give_back();  // so that the identity of the server is known from the beginning
   made->records()->look_for_table();
   return made;
 }
@@ -31,13 +48,7 @@ server::server(sql::connect_function connect, options how)
     : connect_(std::move(connect)),
       options_(std::move(how)),
       sessions_(
-          options_.connections_max, options_.keep_connections,
-          [this] {
-            auto made = open();
-            const std::lock_guard lock(mutex_);
-            if (!home_) home_ = made->identity();
-            return made;
-          },
+          options_.connections_max, options_.keep_connections, [this] { return open(); },
           [this] { return failures::no_connection_free(options_.connections_max); }) {}
 
 std::unique_ptr<session> server::open() const {
@@ -58,63 +69,53 @@ void server::replace_dead(lease& one) {
   one.replace();
 }
 
-std::optional<identity> server::home() const {
-  const std::lock_guard lock(mutex_);
-  return home_;
-}
-
 std::unique_ptr<branch> server::begin(const beginning& how) {
   const auto left =
       std::chrono::duration_cast<std::chrono::milliseconds>(how.deadline - std::chrono::steady_clock::now());
   lease on = take(purpose::work, how.gives_way);
   begin_on(*this, on, how.as, std::min(left, options_.lock_timeout), how.may_be_repeated);
-  return std::make_unique<xa_branch>(*this, how.as, std::move(on));
+  return std::make_unique<xa_branch>(*this, how, std::move(on));
 }
 
-void server::commit_prepared(const preparation& which) {
-  const ending how_it_went = end("commit prepared", which);
-  if (how_it_went.was_found) return;
-  const std::optional<identity> before = home();
-  if (before && *before != how_it_went.at)
-    throw failures::other_server(which, before->text(), how_it_went.at.text());
-}
-
-void server::rollback_prepared(const preparation& which) { (void)end("rollback prepared", which); }
-
-server::ending server::end(const std::string& verb, const preparation& which) {
+void server::end(bool commits, const preparation& which, const identity* home) {
   const auto until = std::chrono::steady_clock::now() + options_.doubt_timeout;
   for (;;) {
     std::string problem;
     try {
       lease on = take(until);
-      if (const auto ended = try_to_end(on, verb, which, problem)) return *ended;
+      if (try_to_end(on, commits, which, home, problem)) return;
     } catch (const error& why) {
       if (!why.retryable()) throw;
       problem = why.what();
     }
-    if (std::chrono::steady_clock::now() >= until) throw failures::not_ended(which, verb, problem);
+    if (std::chrono::steady_clock::now() >= until) throw failures::not_ended(which, verb(commits), problem);
     std::this_thread::sleep_for(retry_pause);
   }
 }
 
-std::optional<server::ending> server::try_to_end(lease& on, const std::string& verb, const preparation& which,
-                                                 std::string& problem) {
-  const identity at = on->identity();
+bool server::try_to_end(lease& on, bool commits, const preparation& which, const identity* home,
+                        std::string& problem) {
   try {
-    on->run(verb + " '" + which.name() + "'");
+    std::optional<error> wrong;
+    try {
+      on->run(verb(commits) + " '" + which.name() + "'");
+    } catch (const sql::failure& why) {
+      if (why.about().sqlstate != "42704") throw;
+      wrong = problem_if_gone(*on, commits, which, home);
+    }
     on.give_back();
-    return ending{true, at};
+    if (wrong) throw *wrong;
+    return true;
   } catch (const sql::failure& why) {
     const sql::problem said = on->problem_of(why);
     problem = said.words;
-    if (is_lost(said)) return std::nullopt;
+    if (is_lost(said)) return false;
     on.give_back();
-    if (said.sqlstate == "42704") return ending{false, at};
-    if (said.sqlstate == "42501") throw failures::not_permitted(which, verb, said);
-    if (said.sqlstate == "0A000") throw failures::wrong_database(which, verb, said);
+    if (said.sqlstate == "42501") throw failures::not_permitted(which, verb(commits), said);
+    if (said.sqlstate == "0A000") throw failures::wrong_database(which, verb(commits), said);
     const bool is_being_ended = said.sqlstate == "55000";  // by another session, now
-    if (!is_being_ended && !is_passing(said)) throw failures::not_ended(which, verb, said.words);
-    return std::nullopt;
+    if (!is_being_ended && !is_passing(said)) throw failures::not_ended(which, verb(commits), said.words);
+    return false;
   }
 }
 
@@ -161,31 +162,6 @@ bool server::alone(const std::function<void()>& task) {
   } const gives_up{*own};
   task();
   return true;
-}
-
-// The name is looked up last: if the work is over by then, the name is listed already or never will be.
-server::sighting server::look(const preparation& which, std::int64_t number, const server_process& by) {
-  return reading("looking for " + which.name(), [&](session& on) {
-    const auto row =
-        on
-            .run(fmt::format(
-                "with seen as (select case when {0} < txid_snapshot_xmax(txid_current_snapshot()) then "
-                "coalesce(txid_status({0}), 'forgotten') else 'in progress' end as status, "
-                "exists (select from pg_catalog.pg_stat_activity where pid = {1} and "
-                "(extract(epoch from backend_start)::text = '{2}' or backend_start is null or '{2}' = '')) "
-                "as served) "
-                "select status, served, (select count(*) from pg_catalog.pg_prepared_xacts where gid = '{3}' "
-                "and status is not null and served is not null) from seen",
-                number, by.number, by.began, which.name()))
-            .rows.at(0);
-    const std::string status = sql::text(row[0]);
-    return sighting{sql::number(row[2]) > 0,
-                    status == "in progress" ? standing::in_progress
-                    : status == "committed" ? standing::committed
-                    : status == "aborted"   ? standing::aborted
-                                            : standing::forgotten,
-                    !sql::is_true(row[1]), on.identity()};
-  });
 }
 
 std::vector<std::int64_t> server::waiting(const std::vector<std::int64_t>& sessions,

@@ -1,18 +1,11 @@
 // One PostgreSQL database as this process uses it: its sessions, and what is prepared there, by name. Nothing here
 // knows who prepared it.
-//
-// If a name is not found (SQLSTATE 42704), this alone proves nothing: the branch may have ended, may be lost in a
-// failover, or may never have existed. A caller that knows more decides: xa_branch asks for the status of its own
-// transaction.
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
-#include <optional>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -37,10 +30,8 @@ class server final : public database {
   server(sql::connect_function connect, options how);
 
   [[nodiscard]] std::unique_ptr<branch> begin(const beginning& how) override;
-  // For a transaction that the coordinator has decided to commit. If the name is not found, the branch counts as
-  // finished only on the server that this process has known from the beginning.
-  void commit_prepared(const preparation& which) override;
-  void rollback_prepared(const preparation& which) override;
+  void commit_prepared(const preparation& which) override { end(true, which); }
+  void rollback_prepared(const preparation& which) override { end(false, which); }
   // The oldest first. Skips the names of other programs, and those of other databases, which we cannot end.
   [[nodiscard]] std::vector<found> list_prepared() override;
   // The lock is on a separate connection, and ends with it.
@@ -70,24 +61,9 @@ class server final : public database {
   [[nodiscard]] std::size_t idle() const { return sessions_.idle(); }
   void drop_idle() { sessions_.drop_idle(); }
 
-  struct ending {
-    bool was_found = false;
-    identity at;
-  };
-  // `verb`: "commit prepared" or "rollback prepared". If the answer is lost, tries again on other connections.
-  [[nodiscard]] ending end(const std::string& verb, const preparation& which);
-
-  // What became of a transaction: what the server says of its number, of the server process that served it, and of
-  // the name under which it was to be prepared.
-  enum class standing : std::uint8_t { in_progress, committed, aborted, forgotten };
-  struct sighting {
-    bool is_prepared = false;
-    server::standing standing = server::standing::forgotten;
-    // No process works on it any more. After a crash its number may be unknown, or belong to another one.
-    bool is_abandoned = false;
-    identity at;
-  };
-  [[nodiscard]] sighting look(const preparation& which, std::int64_t number, const server_process& by);
+  // If the answer is lost, tries again on other connections. If the name is not found, finds out why (nonce.h), and throws
+  // unless the branch has ended as it should. `home`: where it was prepared, if that is known exactly.
+  void end(bool commits, const preparation& which, const identity* home = nullptr);
 
   // May run `read` more than once: an idle connection that turns out to be dead is replaced.
   template <class Read>
@@ -110,16 +86,12 @@ class server final : public database {
 
  private:
   [[nodiscard]] std::unique_ptr<session> open() const;
-  // None: it has to be tried again, because of `problem`.
-  [[nodiscard]] static std::optional<ending> try_to_end(lease& on, const std::string& verb,
-                                                        const preparation& which, std::string& problem);
-  [[nodiscard]] std::optional<identity> home() const;
+  // False: it has to be tried again, because of `problem`.
+  [[nodiscard]] static bool try_to_end(lease& on, bool commits, const preparation& which,
+                                       const identity* home, std::string& problem);
 
   const sql::connect_function connect_;
   const options options_;
-  mutable std::mutex mutex_;
-  std::optional<identity>
-      home_;  // guarded by it: where the first session led. After a failover, others lead elsewhere
   sql::pool<session> sessions_;
   sql::side_connection beside_{connect_, &is_lost, "set session authorization default; reset role"};
   record_book records_{*this};

@@ -30,7 +30,7 @@ constexpr const char* introduction = R"(
     select pg_backend_pid(), (select coalesce(extract(epoch from backend_start)::text, '')
                               from pg_catalog.pg_stat_activity where pid = pg_backend_pid()),
            (select system_identifier from pg_control_system()),
-           case when pg_is_in_recovery() then 'standby'
+           case when pg_is_in_recovery() then '0'
                 else left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) end,
            (select oid from pg_catalog.pg_database where datname = current_database()),
            current_setting('synchronous_commit'),
@@ -48,7 +48,8 @@ session::session(std::unique_ptr<sql::connection> on, const options& how)
     : connection_(std::move(on)), may_plan_(how.keep_connections && !how.allow_transaction_pooler) {
   const auto row = run(introduction).rows.at(0);
   process_ = {sql::number(row[0]), sql::text(row[1])};
-  identity_ = {sql::text(row[2]), sql::text(row[3]), sql::text(row[4])};
+  identity_ = {static_cast<std::uint64_t>(sql::number(row[2])), std::stoull(sql::text(row[3]), nullptr, 16),
+               std::stoull(sql::text(row[4]))};
   role_ = sql::text(row[7]);
   std::string to_role;
   if (row[7] != row[8]) {

@@ -7,6 +7,8 @@
 #include <optional>
 #include <string>
 
+#include <fmt/format.h>
+
 #include "vow/postgres/options.h"
 #include "vow/sql.h"
 
@@ -15,13 +17,15 @@ namespace vow::postgres {
 // Identifies a database. The timeline changes when a standby takes over, whether or not it has all that was
 // promised.
 struct identity {
-  std::string system;  // drawn by initdb
-  std::string timeline;
-  std::string database;
+  std::uint64_t system = 0;  // drawn by initdb
+  std::uint64_t timeline = 0;
+  std::uint64_t database = 0;
 
   bool operator==(const identity&) const = default;
+  // 1 to 255. It is another one on the next timeline, and most likely in another database.
+  [[nodiscard]] std::uint64_t tag() const { return (system % 255 + timeline + database) % 255 + 1; }
   [[nodiscard]] std::string text() const {
-    return "system " + system + ", timeline " + timeline + ", database " + database;
+    return fmt::format("system {}, timeline {}, database {}", system, timeline, database);
   }
 };
 

@@ -7,14 +7,17 @@
 #include <fmt/format.h>
 
 #include "participant-sdk/postgres/begin.h"
+#include "participant-sdk/postgres/nonce.h"
 #include "participant-sdk/postgres/rows.h"
 #include "participant-sdk/sql/cells.h"
 
 namespace vow::postgres {
 
-xa_branch::xa_branch(server& on, preparation as, server::lease begun)
+xa_branch::xa_branch(server& on, const beginning& how, server::lease begun)
     : server_(on),
-      as_(std::move(as)),
+      begun_as_(how.as),
+      may_be_repeated_(how.may_be_repeated),
+      as_(how.as),
       lease_(std::move(begun)),
       handle_((*lease_)->begin_work()),
       home_((*lease_)->identity()),
@@ -55,8 +58,10 @@ bool xa_branch::finish_work() {
   try {
     const session::end_of_work end = (*lease_)->inspect();
     if (end.mark != as_.name()) throw failures::ended_by_its_work(as_);
-    number_ = end.number ? end.number : number_if_locked();
-    if (number_) return true;
+    if (const auto number = end.number ? end.number : number_if_locked()) {
+      as_.nonce = nonce_of(home_, *number);
+      return true;
+    }
     // What a serializable transaction has read is valid only if the transaction commits.
     if (end.is_serializable) (*lease_)->run("commit");
     (*lease_)->end_work();
@@ -133,31 +138,41 @@ void xa_branch::resolve_alone(const preparation& recorded_as, const std::string&
   if (came_to == outcome::rolled_back) throw failures::connection_lost(as_, problem);
 }
 
+// The name is looked up last: if the work is over by then, the name is listed already or never will be.
+std::optional<bool> xa_branch::is_prepared() const {
+  const auto [row, at] = server_.reading("looking for " + as_.name(), [&](session& on) {
+    const std::string asked = fmt::format(
+        "with seen as (select coalesce({0} = 'aborted', false) or not exists (select from "
+        "pg_catalog.pg_stat_activity where pid = {1} and (extract(epoch from backend_start)::text = '{2}' or "
+        "backend_start is null or '{2}' = '')) as is_over) "
+        "select is_over, case when exists (select from pg_catalog.pg_prepared_xacts where gid = '{3}' and "
+        "is_over is not null) then {4} end from seen",
+        status_sql(as_), process_.number, process_.began, as_.name(),
+        may_be_repeated_ ? request_has_its_lock(begun_as_) : "true");
+    return std::pair(on.run(asked).rows.at(0), on.identity());
+  });
+  // Another server answers, as after a failover. Its numbers belong to other transactions.
+  if (at != home_) return std::nullopt;
+  if (sql::is_true(row[1])) return true;
+  return sql::is_true(row[0]) ? std::optional(false) : std::nullopt;
+}
+
 ballot xa_branch::resolve_doubt(const std::string& problem) {
   state_ = state::in_doubt;
   const auto until = std::chrono::steady_clock::now() + server_.how().doubt_timeout;
-  std::string last = problem;
-  for (;;) {
-    std::optional<server::sighting> seen;
+  for (std::string last = problem;;) {
     try {
-      seen = server_.look(as_, *number_, process_);
+      if (const auto is = is_prepared()) state_ = *is ? state::prepared : state::ended;
     } catch (const error& why) {
       if (!why.retryable()) throw;
       last = why.what();
     }
-    // Another server answers, as after a failover. Its numbers belong to other transactions.
-    if (seen && seen->at != home_) throw failures::preparing_in_doubt(as_, "now it is " + seen->at.text());
-    if (seen && seen->is_prepared) {
-      state_ = state::prepared;
-      return ballot::prepared;
-    }
-    if (seen && (seen->standing == server::standing::aborted || seen->is_abandoned)) {
-      state_ = state::ended;
-      throw failures::connection_lost(as_, problem);
-    }
+    if (state_ != state::in_doubt) break;
     if (std::chrono::steady_clock::now() >= until) throw failures::preparing_in_doubt(as_, last);
     std::this_thread::sleep_for(server::retry_pause);
   }
+  if (state_ == state::ended) throw failures::connection_lost(as_, problem);
+  return ballot::prepared;
 }
 
 void xa_branch::throw_refusal(const sql::problem& why) const {
@@ -171,16 +186,7 @@ void xa_branch::throw_refusal(const sql::problem& why) const {
 void xa_branch::commit() {
   if (state_ == state::ended) return;
   if (state_ != state::prepared) throw failures::not_ended(as_, "committing", "it is not prepared");
-  const server::ending ended = server_.end("commit prepared", as_);
-  if (!ended.was_found) {
-    if (ended.at != home_) throw failures::other_server(as_, home_.text(), ended.at.text());
-    const server::sighting seen = server_.look(as_, *number_, process_);
-    if (seen.at != home_) throw failures::other_server(as_, home_.text(), seen.at.text());
-    if (seen.standing == server::standing::aborted)
-      throw failures::ended_otherwise(as_, "committing", "rolled back");
-    if (seen.standing != server::standing::committed)
-      throw failures::not_ended(as_, "committing", "its name is gone, and its end is not known yet");
-  }
+  server_.end(true, as_, &home_);
   state_ = state::ended;
 }
 
@@ -198,11 +204,7 @@ void xa_branch::rollback() {
     lease_.reset();
     return;
   }
-  const bool was_prepared = state_ == state::prepared;
-  const server::ending ended = server_.end("rollback prepared", as_);
-  if (was_prepared && !ended.was_found && ended.at == home_ &&
-      server_.look(as_, *number_, process_).standing == server::standing::committed)
-    throw failures::ended_otherwise(as_, "rolling back", "committed");
+  if (state_ == state::prepared || is_prepared() == true) server_.end(false, as_, &home_);
   state_ = state::ended;
 }
 

@@ -17,9 +17,7 @@
 // prepared. If it is not found, that proves nothing: the server's process may still be preparing, and the
 // name may appear later. The branch will certainly never be prepared if the server calls the transaction's
 // number aborted, or if the server process is gone. (After a crash the number alone is not enough, because it
-// may be given out again.) While neither is so, prepare() waits, and at last leaves the branch in doubt. If a
-// commit finds no such name, the number also tells whether the branch is committed already: a transaction
-// that was prepared keeps its number for ever.
+// may be given out again.) While neither is so, prepare() waits, and at last leaves the branch in doubt.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +34,7 @@ namespace vow::postgres {
 class xa_branch final : public branch {
  public:
   // `begun`: inside the transaction of the work (begin.h).
-  xa_branch(server& on, preparation as, server::lease begun);
+  xa_branch(server& on, const beginning& how, server::lease begun);
 
   [[nodiscard]] void* handle() override;
   // Behind a transaction pooler, the process may serve somebody else next.
@@ -45,6 +43,7 @@ class xa_branch final : public branch {
   }
   [[nodiscard]] bool ask(const row_request& about) override;
   [[nodiscard]] ballot prepare() override;
+  [[nodiscard]] preparation prepared_as(const preparation&) const override { return as_; }
   // It can if the table vow_branch exists: a row in it tells the outcome afterwards.
   [[nodiscard]] bool can_commit_alone() const override { return server_.records()->is_there(); }
   void commit_alone(const preparation& recorded_as) override;
@@ -59,6 +58,8 @@ class xa_branch final : public branch {
   [[nodiscard]] bool finish_work();
   [[nodiscard]] std::optional<std::int64_t> number_if_locked();
   void resolve_alone(const preparation& recorded_as, const std::string& problem);
+  // In doubt: whether it is prepared. None: it is not, but may still come to be. Throws if the server cannot say.
+  [[nodiscard]] std::optional<bool> is_prepared() const;
   [[nodiscard]] ballot resolve_doubt(const std::string& problem);
   [[noreturn]] void throw_refusal(const sql::problem& why) const;
   // The session is as new.
@@ -67,13 +68,14 @@ class xa_branch final : public branch {
   [[nodiscard]] sql::problem let_go(const std::exception& why);
 
   server& server_;
-  const preparation as_;
+  const preparation begun_as_;
+  const bool may_be_repeated_;
+  preparation as_;  // with the nonce of nonce.h, once it has a number
   state state_ = state::working;
   std::optional<server::lease> lease_;  // working
   void* handle_ = nullptr;              // working
   const identity home_;
-  const server_process process_;        // that serves the work
-  std::optional<std::int64_t> number_;  // of the transaction: none if nothing was written nor locked
+  const server_process process_;  // that serves the work
 };
 
 }  // namespace vow::postgres

@@ -45,10 +45,10 @@ class AuditOfServers : public OnServers {
 };
 
 TEST_F(AuditOfServers, OrphansOfADeadCellAreRolledBackAndNothingElse) {
-  const preparation in_orders_left = CellOfTests::of_cell(77);
+  preparation in_orders_left = CellOfTests::of_cell(77);
   const preparation in_money_left = CellOfTests::of_cell(77);
-  const preparation anothers = CellOfTests::of_cell(78);
-  const preparation at_work = cell_.preparing();
+  preparation anothers = CellOfTests::of_cell(78);
+  preparation at_work = cell_.preparing();
   prepare_in_orders(in_orders_left);
   prepare_in_orders(anothers);
   prepare_in_orders(at_work);
@@ -75,8 +75,8 @@ TEST_F(AuditOfServers, OrphansOfADeadCellAreRolledBackAndNothingElse) {
 }
 
 TEST_F(AuditOfServers, FindsOrphansAndNotWhatIsAtWork) {
-  const preparation at_work = cell_.preparing();
-  const preparation rolled_back = cell_.preparing();
+  preparation at_work = cell_.preparing();
+  preparation rolled_back = cell_.preparing();
   const preparation committed = cell_.preparing();
   prepare_in_orders(at_work);
   prepare_in_orders(rolled_back);
@@ -89,7 +89,7 @@ TEST_F(AuditOfServers, FindsOrphansAndNotWhatIsAtWork) {
 
 TEST_F(AuditOfServers, FindsRecordsThatDisagreeAndWhatIsHalfDone) {
   EXPECT_EQ(say({"doctor", "--fix"}).exit, Exit::ok);
-  const preparation here = cell_.preparing();
+  preparation here = cell_.preparing();
   const preparation there = cell_.beside(here, "b");
   const preparation cancelled = cell_.preparing();
   const auto record = [](const preparation& as, const std::string& state) {

@@ -67,11 +67,13 @@ class OnServers : public ::testing::Test {
   }
 
   // Prepared by a program that is gone.
-  void prepare_in_orders(const preparation& as) {
+  // PostgreSQL chooses the nonce.
+  void prepare_in_orders(preparation& as) {
     postgres::server in(to_orders(), {});
     const auto branch = in.begin(soon(as));
     static_cast<pqxx::dbtransaction*>(branch->handle())->exec("insert into purchase values (1)");
     EXPECT_EQ(branch->prepare(), ballot::prepared);
+    as = branch->prepared_as(as);
   }
   void prepare_in_money(const preparation& as) {
     mysql::server in(to_money(), {});

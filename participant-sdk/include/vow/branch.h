@@ -34,7 +34,7 @@ namespace vow {
 struct VOW_EXPORT preparation {
   std::string xid;          // of the transaction: 40 characters
   std::string branch;       // 1 to 10 of [0-9a-z_-]; a repeated request uses the same name again
-  std::uint64_t nonce = 0;  // 40 random bits, drawn anew each time a branch is prepared
+  std::uint64_t nonce = 0;  // 40 bits that differ each time a branch is prepared
 
   // Its name in databases: "vow.<xid>.<branch>.<nonce>", at most 64 ASCII characters.
   [[nodiscard]] std::string name() const;
@@ -86,6 +86,8 @@ class VOW_EXPORT branch {
   [[nodiscard]] virtual bool ask(const row_request& about);
   // Throws if the branch cannot be prepared. Then nothing is left of its work.
   [[nodiscard]] virtual ballot prepare() = 0;
+  // After prepare(): its name, if the adapter has chosen another nonce than the one that it was begun with.
+  [[nodiscard]] virtual preparation prepared_as(const preparation& begun_as) const { return begun_as; }
   // For a branch that is the only one of its transaction and is not prepared: whether it can commit without
   // prepare() and without the coordinator. commit_alone() does so, and leaves a record under that name. It throws
   // outcome_unknown if the outcome is not certain, and any other exception if nothing is left of the work.

@@ -7,41 +7,38 @@ namespace {
 
 using NamesOnPostgres = OnPostgres;
 
-TEST_F(NamesOnPostgres, AnotherProcessCommitsAndRollsBack) {
-  (void)prepare(some_preparation, 1, 10);
-  (void)prepare(preparation_of("b"), 2, 20);
-  const auto recovery = another();
-  recovery->commit_prepared(some_preparation);
-  recovery->rollback_prepared(preparation_of("b"));
-  EXPECT_EQ(balances(), "1=10");
-}
-
-TEST_F(NamesOnPostgres, EndsMayBeRepeatedByName) {
-  (void)prepare(some_preparation, 1, 10);
-  on().commit_prepared(some_preparation);
-  EXPECT_NO_THROW(on().commit_prepared(some_preparation));
+TEST_F(NamesOnPostgres, AnotherProcessCommitsAndRollsBackAsOftenAsItIsTold) {
+  const preparation kept = name_of(prepare(some_preparation, 1, 10));
+  const preparation undone = name_of(prepare(preparation_of("b"), 2, 20));
+  for (int i = 0; i < 2; ++i) {
+    another()->commit_prepared(kept);
+    another()->rollback_prepared(undone);
+    EXPECT_EQ(balances(), "1=10");
+  }
   EXPECT_NO_THROW(on().rollback_prepared(preparation_of("never_was")));
 }
 
 TEST_F(NamesOnPostgres, ABranchLearnsThatItsCommitWasDoneByAnother) {
   const auto branch = prepare(some_preparation, 1, 10);
-  another()->commit_prepared(some_preparation);
+  another()->commit_prepared(name_of(branch));
   EXPECT_NO_THROW(branch->commit());
   EXPECT_EQ(balances(), "1=10");
 }
 
 TEST_F(NamesOnPostgres, ABranchThatSomebodyRolledBackIsNotCalledCommitted) {
   const auto branch = prepare(some_preparation, 1, 10);
-  ask("rollback prepared '" + some_preparation.name() + "'");
+  ask("rollback prepared '" + name_of(branch).name() + "'");
   EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5222");
-  EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5222");
+  server_.restart(usual());
+  EXPECT_EQ(code_of([&] { another()->commit_prepared(name_of(branch)); }), "VOW-5222");
   EXPECT_NO_THROW(branch->rollback());
 }
 
 TEST_F(NamesOnPostgres, ABranchThatSomebodyCommittedIsNotCalledRolledBack) {
   const auto branch = prepare(some_preparation, 1, 10);
-  ask("commit prepared '" + some_preparation.name() + "'");
+  ask("commit prepared '" + name_of(branch).name() + "'");
   EXPECT_EQ(code_of([&] { branch->rollback(); }), "VOW-5222");
+  EXPECT_EQ(code_of([&] { another()->rollback_prepared(name_of(branch)); }), "VOW-5222");
 }
 
 TEST_F(NamesOnPostgres, AnAbsentNameOnAnotherServerIsNotCalledCommitted) {
@@ -55,7 +52,6 @@ TEST_F(NamesOnPostgres, AnAbsentNameOnAnotherServerIsNotCalledCommitted) {
   moved.drop_idle();
   now = restored.dsn();
   EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5223");
-  EXPECT_EQ(code_of([&] { moved.commit_prepared(some_preparation); }), "VOW-5223");
   moved.drop_idle();
   now = dsn_;
   EXPECT_NO_THROW(branch->commit());
@@ -81,7 +77,8 @@ TEST_F(NamesOnPostgres, APreparationThatAFailoverLostIsNotCalledCommitted) {
   moved.drop_idle();
   now = standby.dsn();
   EXPECT_EQ(code_of([&] { lost->commit(); }), "VOW-5223");
-  EXPECT_EQ(code_of([&] { moved.commit_prepared(preparation_of("lost")); }), "VOW-5223");
+  server begun_later(connecting_to(now), {});
+  EXPECT_EQ(code_of([&] { begun_later.commit_prepared(name_of(lost)); }), "VOW-5223");
   EXPECT_NO_THROW(arrived->commit());
   EXPECT_NO_THROW(undone->rollback()) << "nothing of it is there, as it should be";
 }
@@ -89,7 +86,7 @@ TEST_F(NamesOnPostgres, APreparationThatAFailoverLostIsNotCalledCommitted) {
 TEST_F(NamesOnPostgres, AnotherDatabaseOfTheServerIsNamedAsTheMistake) {
   const auto branch = prepare(some_preparation, 1, 10);
   server wrong(connecting_to(server_.dsn(server_.new_database())), {});
-  EXPECT_EQ(code_of([&] { wrong.commit_prepared(some_preparation); }), "VOW-5113");
+  EXPECT_EQ(code_of([&] { wrong.commit_prepared(name_of(branch)); }), "VOW-5113");
   EXPECT_TRUE(wrong.list_prepared().empty());
   branch->commit();
 }
@@ -98,7 +95,7 @@ TEST_F(NamesOnPostgres, AnotherRoleIsNamedAsTheMistake) {
   const auto branch = prepare(some_preparation, 1, 10);
   ask("drop role if exists stranger; create role stranger login");
   server stranger(connecting_to(dsn_ + " options='-c role=stranger'"), {});
-  EXPECT_EQ(code_of([&] { stranger.commit_prepared(some_preparation); }), "VOW-5112");
+  EXPECT_EQ(code_of([&] { stranger.commit_prepared(name_of(branch)); }), "VOW-5112");
   branch->commit();
 }
 
@@ -111,8 +108,8 @@ TEST_F(NamesOnPostgres, OnlyNamesThatParseAreListedWithTheirAge) {
     ask(std::string("begin; lock table account in row share mode; prepare transaction '") + name + "'");
   const auto found = on().list_prepared();
   ASSERT_EQ(found.size(), 2u);  // whose they are, the coordinator says
-  EXPECT_EQ(found[0].which, some_preparation);
-  EXPECT_EQ(found[1].which, other_cell);
+  EXPECT_EQ(found[0].which, name_of(ours));
+  EXPECT_EQ(found[1].which, name_of(theirs));
   EXPECT_GE(found[0].age, found[1].age);
   EXPECT_LT(found[0].age, std::chrono::minutes(1));
   ASSERT_TRUE(comes_true([&] { return on().list_prepared()[1].age > milliseconds(20); }));

@@ -125,6 +125,7 @@ class OnPostgres : public ::testing::Test {
     EXPECT_EQ(branch->prepare(), ballot::prepared);
     return branch;
   }
+  static preparation name_of(const std::unique_ptr<branch>& prepared) { return prepared->prepared_as({}); }
   [[nodiscard]] bool waits(const std::string& event) const {
     return ask("select count(*) from pg_stat_activity where wait_event = '" + event +
                "' and datname = current_database()") != "0";

@@ -179,7 +179,7 @@ TEST_F(PoolOnPostgres, AllSessionsPrepareAsOneOwnerWhateverTheirRole) {
     EXPECT_EQ(row[2].as<std::string>(), "5ms");
     work_of(*branch).exec("insert into account values (" + std::to_string(i) + ", 10)");
     ASSERT_EQ(branch->prepare(), ballot::prepared);
-    EXPECT_EQ(ask("select owner from pg_prepared_xacts where gid = '" + as.name() + "'"),
+    EXPECT_EQ(ask("select owner from pg_prepared_xacts where gid = '" + name_of(branch).name() + "'"),
               testing::PostgresServer::user);
     branch->commit();
   }

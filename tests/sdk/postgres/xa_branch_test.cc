@@ -25,7 +25,7 @@ TEST_F(XaOnPostgres, NothingIsSeenBeforeTheCommitAndAllOfItAfter) {
   EXPECT_EQ(branch->prepare(), ballot::prepared);
   EXPECT_EQ(balances(), "");
   EXPECT_EQ(ask("select gid from pg_prepared_xacts where database = current_database()"),
-            some_preparation.name());
+            name_of(branch).name());
   branch->commit();
   EXPECT_EQ(balances(), "1=10");
   EXPECT_EQ(prepared(), "0");
@@ -61,13 +61,13 @@ TEST_F(XaOnPostgres, EndsMayBeRepeated) {
 }
 
 TEST_F(XaOnPostgres, ADestroyedBranchStaysPreparedIfItWasAndIsLostIfNot) {
-  prepare(some_preparation, 1, 10).reset();
+  const preparation left = name_of(prepare(some_preparation, 1, 10));
   {
     auto working = begin(preparation_of("b"));
     work_of(*working).exec("insert into account values (2, 20)");
   }
   EXPECT_EQ(prepared(), "1");
-  on().commit_prepared(some_preparation);
+  on().commit_prepared(left);
   EXPECT_EQ(balances(), "1=10");
   // The server has ended what was not prepared: nobody waits for its row.
   EXPECT_TRUE(comes_true(
@@ -105,7 +105,7 @@ TEST_F(XaOnPostgres, APreparedBranchSurvivesTheProcess) {
   ::close(ready[1]);
   EXPECT_EQ(done, 'y');
   EXPECT_EQ(prepared(), "1");
-  on().commit_prepared(some_preparation);
+  on().commit_prepared(on().list_prepared().at(0).which);
   EXPECT_EQ(balances(), "1=10");
 }
 
@@ -220,7 +220,7 @@ TEST_F(XaOnPostgres, WhoWaitsForARowInVainIsToldWhoHasIt) {
   EXPECT_THAT(why_not(), ::testing::ContainsRegex(
                              "held by session [0-9]+ \\(.+\\), whose transaction began [0-9]+ s ago"));
   ASSERT_EQ(holder->prepare(), ballot::prepared);
-  EXPECT_THAT(why_not(), ::testing::HasSubstr("held by " + preparation_of("h").name() + ", prepared "));
+  EXPECT_THAT(why_not(), ::testing::HasSubstr("held by " + name_of(holder).name() + ", prepared "));
   holder->rollback();
   EXPECT_EQ(why_not(), "it got the row");
 }

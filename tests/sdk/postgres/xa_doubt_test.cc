@@ -48,8 +48,13 @@ class DoubtOnPostgres : public OnPostgres {
   void shut_gate_after() { wait_for_nobody(); }
   void open_gate_after() { set_standby(""); }
 
-  std::unique_ptr<branch> working() {
-    auto branch = begin(some_preparation);
+  static beginning request(std::uint64_t nonce) {
+    return {.as = preparation_of("b", nonce),
+            .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20),
+            .may_be_repeated = true};
+  }
+  std::unique_ptr<branch> working(bool may_be_repeated = false) {
+    auto branch = may_be_repeated ? on().begin(request(1)) : begin(some_preparation);
     work_of(*branch).exec("insert into account values (1, 10)");
     backend_ = work_of(*branch).exec("select pg_backend_pid()")[0][0].as<std::string>();
     socket_ = work_of(*branch).conn().sock();
@@ -106,7 +111,7 @@ TEST_F(DoubtOnPostgres, ConnectionLostAfterThePreparationWasMade) {
 
 TEST_F(DoubtOnPostgres, ServerKilledAfterThePreparationWasMade) {
   use_gate_after();
-  auto branch = working();
+  auto branch = working(true);
   shut_gate_after();
   auto prepared_as = preparing(*branch);
   ASSERT_TRUE(comes_true([&] { return waits("SyncRep"); }));
@@ -129,6 +134,24 @@ TEST_F(DoubtOnPostgres, ServerKilledBeforeThePreparationWasMade) {
   branch->rollback();
   EXPECT_EQ(prepared(), "0");
   EXPECT_EQ(balances(), "");
+}
+
+TEST_F(DoubtOnPostgres, ARepetitionThatGetsTheSameNameAfterACrashIsLeftAlone) {
+  doubt_timeout_ = milliseconds(50);
+  use_gate_before();
+  const auto first = working(true);
+  auto prepared_as = preparing(*first);
+  ASSERT_TRUE(comes_true([&] { return waits("advisory"); }));
+  server_.kill();
+  EXPECT_EQ(prepared_as.get(), "VOW-5219");
+  server_.start(usual());
+  // A server gives the number out again only if nothing of the work has reached its log. So the test sets the name.
+  const auto repeated = another();
+  const auto second = repeated->begin(request(2));
+  work_of(*second).exec("insert into account values (2, 20)");
+  work_of(*second).exec("prepare transaction '" + name_of(first).name() + "'");
+  first->rollback();
+  EXPECT_EQ(prepared(), "1");
 }
 
 TEST_F(DoubtOnPostgres, AnAbsentNameIsNotBelievedWhileTheServerIsStillAtIt) {
@@ -162,7 +185,7 @@ TEST_F(DoubtOnPostgres, WhatIsNotFoundOutInTimeIsLeftToRecovery) {
   ASSERT_TRUE(comes_true([&] { return prepared() == "1"; }));
   const auto left = on().list_prepared();
   ASSERT_EQ(left.size(), 1u);
-  EXPECT_EQ(left[0].which, some_preparation);
+  EXPECT_EQ(left[0].which, name_of(branch));
   on().rollback_prepared(left[0].which);
   EXPECT_EQ(prepared(), "0");
   EXPECT_EQ(balances(), "");

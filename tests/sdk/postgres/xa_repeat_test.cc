@@ -55,7 +55,7 @@ TEST_F(RepeatOnPostgres, ADuplicateAfterPrepareFindsThePreparation) {
   const auto first = try_to_begin("b");
   insert(*first, 1);
   ASSERT_EQ(first->prepare(), ballot::prepared);
-  EXPECT_EQ(found("b"), preparation_of("b", 1));
+  EXPECT_EQ(found("b"), name_of(first));
 }
 
 TEST_F(RepeatOnPostgres, ItFindsThePreparationAfterACrashToo) {
@@ -72,7 +72,7 @@ TEST_F(RepeatOnPostgres, ItFindsThePreparationAfterACrashToo) {
 
 TEST_F(RepeatOnPostgres, APreparationThatWasNotGuardedIsFoundAsWell) {
   const auto plain = prepare(preparation_of("b", 99), 1, 10);
-  EXPECT_EQ(found("b"), preparation_of("b", 99));
+  EXPECT_EQ(found("b"), name_of(plain));
 }
 
 TEST_F(RepeatOnPostgres, AfterTheEndItBeginsAnewUnderAnotherNonce) {
@@ -83,7 +83,8 @@ TEST_F(RepeatOnPostgres, AfterTheEndItBeginsAnewUnderAnotherNonce) {
   const auto second = try_to_begin("b");  // the coordinator has decided without this nonce: it rolls back
   insert(*second, 2);
   EXPECT_EQ(second->prepare(), ballot::prepared);
-  on().rollback_prepared(preparation_of("b", 2));
+  EXPECT_NE(name_of(second), name_of(first));
+  on().rollback_prepared(name_of(second));
   EXPECT_EQ(balances(), "1=10");
 }
 
