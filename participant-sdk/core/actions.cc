@@ -18,10 +18,10 @@ branch_info info_of(const preparation& as, const std::string& action, const Step
 
 // Throws why an attempt may not begin. `found` is the row that prevents it; none if the deadline is past.
 [[noreturn]] void refuse(const preparation& as, const std::optional<row>& found) {
-  if (!found) throw too_late_for_database(as);
+  if (!found) throw too_late_for_database(as, "begin");
   if (found->state == state::cancelled) throw cancelled_before(as);
   if (found->state == state::committed) throw committed_before(as);
-  throw attempted_before(as, found->which);
+  throw already_prepared(attempted_before(found->which).about(), found->which);
 }
 
 class ActionBranch final : public branch {
@@ -74,7 +74,7 @@ std::shared_ptr<const known_action> Actions::known(const std::string& name) cons
 
 void Actions::run(End end, void* handle, const row& found, record::rows* table) const {
   const auto action = known(found.action);
-  if (action == nullptr) throw action_unknown(found.which, found.action);
+  if (action == nullptr) throw action_unknown(found.which, " '" + found.action + "'");
   std::string bytes = found.payload;
   const std::optional<Step> step =
       table == nullptr ? std::nullopt : std::optional<Step>({*table, nullptr, resource_});
@@ -103,7 +103,7 @@ void Actions::attempt(const known_action& what, const preparation& as, std::stri
     if (!was_done || why.outcome() != outcome::unknown) throw;
     // Nobody will vote for this branch, so it is certain to be rolled back.
     undo_now_or_later(as);
-    throw attempt_in_doubt(as, why);
+    throw attempt_in_doubt(as, why.what());
   }
 }
 
@@ -154,7 +154,9 @@ void Actions::commit(const preparation& as) {
     const auto found = table.find(as);
     const bool is_that = found && found->which == as;
     if (is_that && found->state == state::committed) return;
-    if (!is_that || found->state != state::prepared) throw cannot_commit(as, found ? &*found : nullptr);
+    if (!found) throw cannot_commit(as, "nothing of it is on record here");
+    if (!is_that || found->state != state::prepared)
+      throw cannot_commit(as, fmt::format("on record is {}, {}", found->which.name(), name(found->state)));
     if (found->kind == record::kind::hooks) {
       hook = found;
       return;

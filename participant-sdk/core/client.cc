@@ -70,7 +70,7 @@ namespace {
 std::shared_ptr<sdk::transaction> begin_attempt(sdk::client_core& core, std::string_view name,
                                                 const run_options& options, bool needs_coordinator) {
   core.check_process();
-  if (options.stop.stop_requested()) throw sdk::stopped(std::string(name));
+  if (options.stop.stop_requested()) throw sdk::stopped(name);
   if (needs_coordinator || core.link().is_up_soon(options.stop))
     return std::make_shared<sdk::transaction>(core, std::string(name), options);
   return std::make_shared<sdk::transaction>(core, std::string(name), options,
@@ -180,7 +180,7 @@ void client::run_async(std::string name, std::function<void(tx&)> body,
 reply client::serve_erased(std::string_view name, const headers& request,
                            const std::function<std::string(tx&)>& body, const run_options& options) {
   const std::optional<sdk::Context> context = sdk::context_of(request);
-  if (!context) throw sdk::bad_context(std::string(name), "its request has no vow-context that can be read");
+  if (!context) throw sdk::bad_context(name);
   const auto run = [&]() -> sdk::ServedCalls::Answer {
     const auto part = std::make_shared<sdk::transaction>(*core_, std::string(name), options, *context);
     try {
@@ -189,7 +189,7 @@ reply client::serve_erased(std::string_view name, const headers& request,
       return {sdk::encode(part->vote()), std::move(answer)};
     } catch (const already_prepared& why) {
       part->rollback();
-      throw sdk::served_elsewhere(context->xid, std::string(name), why);
+      throw sdk::served_elsewhere(context->xid, name, why.about().what);
     } catch (...) {
       std::rethrow_exception(part->undo(std::current_exception()));
     }
@@ -198,8 +198,8 @@ reply client::serve_erased(std::string_view name, const headers& request,
   const auto until =
       std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context->xid)->timeout_s);
   auto served = core_->served_calls().once(*context, until, run);
-  if (!served) throw sdk::being_served(context->xid, std::string(name));
-  if (!served->body) throw sdk::answer_not_kept(context->xid, std::string(name));
+  if (!served) throw sdk::being_served(context->xid, name);
+  if (!served->body) throw sdk::answer_not_kept(context->xid, name);
   return {.headers = {{std::string(branches_header), std::move(served->branches)}},
           .body = *std::move(served->body),
           .repeated = served->repeated};

@@ -243,7 +243,7 @@ void client_core::end_recorded(resource& on, const preparation& which, bool comm
   constexpr std::chrono::seconds time_to_add{5};
   while (true) {
     try {
-      if (!on.has_actions_) throw action_unknown(which, {});
+      if (!on.has_actions_) throw action_unknown(which, "");
       return commits ? on.actions_->commit(which) : on.actions_->rollback(which);
     } catch (const error& why) {
       const bool may_come = std::chrono::steady_clock::now() < on.made_at_ + time_to_add;
@@ -254,7 +254,7 @@ void client_core::end_recorded(resource& on, const preparation& which, bool comm
       const auto at = resources_.find(on.name());
       return stopping_ || at == resources_.end() || at->second.is_leaving;
     };
-    if (changed_.wait_for(lock, std::chrono::milliseconds(20), is_going)) throw action_unknown(which, {});
+    if (changed_.wait_for(lock, std::chrono::milliseconds(20), is_going)) throw action_unknown(which, "");
   }
 }
 

@@ -7,7 +7,6 @@
 
 #include "participant-sdk/core/client_core.h"
 #include "participant-sdk/core/failures.h"
-#include "participant-sdk/core/lock_failures.h"
 #include "participant-sdk/core/transaction.h"
 
 #include "vow/lock.h"
@@ -61,6 +60,13 @@ wire::AcquireLock request_for(std::string_view name, const lock_options& options
   return asked;
 }
 
+std::string holder_named(const wire::LockRequestShown& holder) {
+  std::string who = holder.process.empty() ? "a process that is gone" : holder.process;
+  if (!holder.owner.empty()) who = holder.owner + " in " + who;
+  if (!holder.xid.empty()) who += ", for transaction " + holder.xid;
+  return holder.note.empty() ? who : who + " (" + holder.note + ")";
+}
+
 // Asks until the request does not wait any more, or the time is up. Ends early if its lease is lost, or at `stop`.
 rpc::CallResult<wire::LockAnswer> wait_in_queue(const HeldLock& held, wire::AcquireLock& asked, Instant until,
                                                 Instant give_up, const std::stop_token& stop) {
@@ -100,7 +106,9 @@ std::unique_ptr<HeldLock> acquire(client_core& core, wire::AcquireLock asked, co
     core.check_process();
     const auto begun = core.leases().begin(give_up, options.stop);
     const bool is_stopped = !begun && options.stop.stop_requested();
-    if (!begun) throw is_stopped ? stopped("lock " + asked.name) : lock_unavailable(asked, begun.error());
+    if (!begun)
+      throw is_stopped ? stopped("lock " + asked.name)
+                       : lock_unavailable(asked.xid, asked.name, begun.error());
     auto held = std::make_unique<HeldLock>(core, asked.name, *begun);
     asked.lease = begun->lease;
     asked.number = begun->number;
@@ -117,7 +125,7 @@ std::unique_ptr<HeldLock> acquire(client_core& core, wire::AcquireLock asked, co
         throw bad_options("a lock cannot be asked for like this: " + why->why,
                           "correct its name or its options");
       if (why == nullptr || why->code != wire::ProblemCode::not_found)
-        throw lock_unavailable(asked, answer.error().text());
+        throw lock_unavailable(asked.xid, asked.name, answer.error().text());
       core.leases().has_ended(asked.lease);
       continue;
     }
@@ -129,19 +137,20 @@ std::unique_ptr<HeldLock> acquire(client_core& core, wire::AcquireLock asked, co
         held->forget();
         return nullptr;
       case wire::LockState::waiting:
-        throw lock_held_by(asked, answer->holder);
+        throw lock_held(asked.xid, asked.name, holder_named(answer->holder));
       case wire::LockState::deadlock:
         held->forget();
-        throw lock_cycle(asked, answer->cycle);
+        throw lock_cycle(asked.xid, fmt::join(answer->cycle, "', whose holder waits for '"));
       case wire::LockState::transaction_not_open:
-        throw lock_without_transaction(asked);
+        throw lock_without_transaction(asked.xid, asked.name);
       default:
         break;  // it has ended, and the answer that said why was lost
     }
   } while (!asked.__isset.xid && core.clock().now() < give_up);
   // The first request may have been granted, and a second one would wait for it.
-  if (asked.__isset.xid) throw lock_without_transaction(asked);
-  throw lock_unavailable(asked, "an answer or the lease was lost, and there was no time to ask again");
+  if (asked.__isset.xid) throw lock_without_transaction(asked.xid, asked.name);
+  throw lock_unavailable(asked.xid, asked.name,
+                         "an answer or the lease was lost, and there was no time to ask again");
 }
 
 }  // namespace

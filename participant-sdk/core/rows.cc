@@ -15,11 +15,11 @@ namespace vow {
 
 using kind = row_request::kind;
 
-bool branch::ask(const row_request& about) { throw sdk::no_rows(about); }
+bool branch::ask(const row_request& about) { throw sdk::no_rows(about.table); }
 void branch::commit_alone(const preparation& /*recorded_as*/) {
   throw std::logic_error("this kind of branch has no commit_alone()");
 }
-bool record::rows::ask(const row_request& about) { throw sdk::no_rows(about); }
+bool record::rows::ask(const row_request& about) { throw sdk::no_rows(about.table); }
 
 row_scope::row_scope(tx& of) : transaction_(&of.inside()) {}
 
@@ -27,16 +27,17 @@ bool resource::ask(row_scope in, const row_request& about) {
   if (in.transaction_ != nullptr) return in.transaction_->ask(*this, about);
   const std::string& xid = in.step_->xid;
   const sdk::Step* const step = in.step_->step;
-  if (step == nullptr) throw sdk::no_rows(about);
+  if (step == nullptr) throw sdk::no_rows(about.table);
   try {
     if (about.key.empty()) throw sdk::row_without_key(xid, about.table);
     if (step->resource != name_)
-      throw sdk::row_refused(xid, name_, about, "a step works in its own resource alone, " + step->resource);
+      throw sdk::row_refused(xid, sdk::row_named(about), name_,
+                             "a step works in its own resource alone, " + step->resource);
     if (step->of != nullptr) step->of->leave_to_steps(name_, about);
     try {
       return step->rows.ask(about);
     } catch (const sql::failure& why) {
-      throw sdk::row_refused(xid, name_, about, why.what());
+      throw sdk::row_refused(xid, sdk::row_named(about), name_, why.what());
     }
   } catch (...) {
     if (step->of != nullptr) step->of->has_failed(std::current_exception());
@@ -48,7 +49,7 @@ void resource::rely_on(row_scope in, const row_request& about) {
   if (ask(in, about)) return;
   if (in.transaction_ != nullptr) in.transaction_->has_lost(name_, about);
   // It may have been read before the step, and is read again when the transaction is run again.
-  const conflict why = sdk::row_changed(in.step_->xid, name_, about, true);
+  const conflict why = sdk::row_changed(in.step_->xid, sdk::row_named(about), name_, about.version.text());
   if (in.step_->step->of != nullptr) in.step_->step->of->has_failed(std::make_exception_ptr(why));
   throw why;
 }
@@ -94,8 +95,8 @@ bool transaction::ask(branch& in, const std::string& resource, const row_request
     const WatchedWork::Asking asking(*work_, about);
     return in.ask(about);
   } catch (const sql::failure& why) {
-    if (!in.is_transient(why)) throw row_refused(xid_, resource, about, why.what());
-    throw row_held(xid_, resource, about, why.what());
+    if (!in.is_transient(why)) throw row_refused(xid_, row_named(about), resource, why.what());
+    throw row_held(xid_, row_named(about), resource, why.what());
   }
 }
 
@@ -104,7 +105,8 @@ void transaction::has_lost(const std::string& resource, const row_request& about
   const auto lock = about.is == kind::expect ? kind::keep : kind::lock;
   const bool may_succeed =
       !attempts_ || attempts_->lost.insert({resource, about.table, about.key, lock}).second;
-  const conflict why = row_changed(xid_, resource, about, may_succeed);
+  const conflict why =
+      row_changed.retryable_if(may_succeed)(xid_, row_named(about), resource, about.version.text());
   failed_ = std::make_exception_ptr(why);
   throw why;
 }

@@ -70,7 +70,11 @@ SagaRun::SagaRun(client_core& core, std::string name, std::string id, const saga
 void SagaRun::check_goes_on(const wire::SagaStands& stands) {
   if (stands.state == "running" || stands.state == "done") return;
   if (stands.state == not_known) throw saga_in_doubt(id_, "it has ended, and no coordinator remembers how");
-  throw saga_turned_back(id_, name_, stands.state, stands.reason);
+  throw saga_turned_back(
+      id_, name_, stands.reason.empty() ? "" : ": " + stands.reason,
+      stands.state == "compensating" ? "what was done is being undone; `vow saga show` says how far that is"
+      : stands.state == "forced"     ? "an operator has ended it as it was: `vow saga show` says what is left"
+                                     : "everything is undone");
 }
 
 std::string SagaRun::step(const std::string& name, const saga_call& by, std::string input) {

@@ -2,8 +2,7 @@
 
 #include <algorithm>
 
-#include <fmt/format.h>
-
+#include "participant-sdk/core/failures.h"
 #include "participant-sdk/core/transaction.h"
 
 namespace vow::service {
@@ -23,13 +22,7 @@ void sendings::lost(const std::string& problem) {
 }
 
 void sendings::give_up(const std::string& problem) const {
-  throw rolled_back(
-      {.code = "VOW-5021",
-       .what = fmt::format("{} has not answered, sent {} times: {}", where_, std::max(lost_, 1U), problem),
-       .hint = "nothing of it remains, wherever the work came to: the transaction is rolled back and can be "
-               "run again; see whether the service runs and can be reached",
-       .xid = in_.xid(),
-       .retryable = true});
+  throw sdk::service_silent(in_.xid(), where_, std::max(lost_, 1U), problem);
 }
 
 // The service may not know what became of its vote, but its caller will no longer ask for the commit.
@@ -44,11 +37,8 @@ error::facts not_done(const tx& in, const std::string& where, const statement& s
   const std::string code = said.code.empty() ? std::string() : said.code + ": ";
   const std::string usual = said.retryable ? "the transaction is rolled back and can be run again"
                                            : "mend the request or the service, whose log may say more";
-  return {.code = "VOW-5020",
-          .what = fmt::format("{} did not do its part: {}{}", where, code, said.why),
-          .hint = said.hint.empty() ? usual : said.hint,
-          .xid = in.xid(),
-          .retryable = said.retryable};
+  const auto refused = sdk::service_refused.retryable_if(said.retryable);
+  return refused(in.xid(), where, code, said.why, said.hint.empty() ? usual : said.hint).about();
 }
 
 }  // namespace vow::service

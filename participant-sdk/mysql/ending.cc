@@ -31,17 +31,9 @@ bool is_listed(session& on, const preparation& which) {
 namespace {
 
 error held_by_another(const preparation& which, ending how, const std::string& holder) {
-  return error(
-      {.code = "VOW-5236",
-       .what = verb(how) + " of " + which.name() + " is not possible now: " +
-               (holder.empty() ? std::string("a session of the server that Vow does not know")
-                               : "session " + holder + " of the server") +
-               " holds the branch, and nobody else can end it until that session closes",
-       .hint = "it is tried again by itself. If the program that prepared it is gone, the server closes its "
-               "session in a while; KILL closes it at once, and loses nothing",
-       .xid = which.xid,
-       .retryable = true,
-       .outcome = outcome::unknown});
+  return failures::held_by_another(which, verb(how),
+                                   holder.empty() ? "a session of the server that Vow does not know"
+                                                  : "session " + holder + " of the server");
 }
 
 // None: the branch has ended. Otherwise the connection was lost in it, so that it may have ended.
@@ -71,17 +63,7 @@ std::optional<sql::problem> try_to_end(server& at, const preparation& which, end
     at.done_with(std::move(on));
     return std::nullopt;
   }
-  throw error(
-      {.code = "VOW-5237",
-       .what = "XA COMMIT of " + which.name() +
-               " found nothing, and another server answers than the one where it was prepared: it may be "
-               "lost. There: " +
-               (prepared_on.empty() ? std::string("not known") : prepared_on) +
-               "; here: " + on.server().identity,
-       .hint = "see whether a replica was promoted that never had it, or whether the address leads "
-               "elsewhere; if the work is there all the same, start this program again",
-       .xid = which.xid,
-       .outcome = outcome::unknown});
+  throw failures::other_server(which, prepared_on.empty() ? "not known" : prepared_on, on.server().identity);
 }
 
 }  // namespace

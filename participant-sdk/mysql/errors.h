@@ -4,7 +4,8 @@
 
 #include <string>
 
-#include "vow/error.h"
+#include "participant-sdk/mysql/failures.h"
+
 #include "vow/sql.h"
 
 namespace vow::mysql {

@@ -56,46 +56,18 @@ std::string engine(session& on, const std::string& table) {
   return found.rows.empty() ? std::string() : sql::text(found.rows[0].at(0));
 }
 
-misuse ended_by_its_work(const preparation& as) {
-  return misuse(
-      {.code = "VOW-5271",
-       .what = "the local transaction of branch " + as.branch +
-               " was over before its end: the work ran COMMIT or ROLLBACK, changed tables, or went on after "
-               "the server had rolled it back for a deadlock",
-       .hint = "take such statements out of the work, and let errors of the others reach Vow; what it "
-               "committed by itself stays committed, and must be looked at",
-       .xid = as.xid});
-}
-
 // No error of the COMMIT proves that the server has not committed and will not.
-error local_commit_in_doubt(const sql::problem& why, const preparation& as) {
-  return error(
-      {.code = "VOW-5270",
-       .what = fmt::format("COMMIT of the local transaction of branch {} failed ({}: {}), and whether it is "
-                           "committed is not known",
-                           as.branch, why.number, why.words),
-       .hint = "nothing needs to be done: its record tells whether it is committed",
-       .xid = as.xid,
-       .retryable = true,
-       .outcome = outcome::unknown});
-}
-
 void commit(session& on, const preparation& as) {
   const auto problem = on.try_run("RELEASE SAVEPOINT vow_work");
-  if (problem && problem->number == number::no_such_savepoint) throw ended_by_its_work(as);
+  if (problem && problem->number == number::no_such_savepoint) throw failures::ended_by_its_work(as);
   if (problem) throw failure(*problem, "the end of the local transaction of " + as.name(), as.xid);
-  if (const auto doubt = on.try_run("COMMIT")) throw local_commit_in_doubt(*doubt, as);
+  if (const auto doubt = on.try_run("COMMIT")) throw failures::local_commit_in_doubt(as, doubt->words);
 }
 
 // It looks first, since a user that may use the table is not always allowed to create it.
 void make_table(session& on, const std::string& name, std::string_view statement) {
   if (engine(on, name).empty()) on.run(std::string(statement));
-  if (const std::string is = engine(on, name); is != "InnoDB") {
-    throw misuse({.code = "VOW-5144",
-                  .what = "the table " + name + " is kept by the engine " + is + ", which rolls nothing back",
-                  .hint = "ALTER TABLE " + name + " ENGINE = InnoDB",
-                  .xid = {}});
-  }
+  if (const std::string is = engine(on, name); is != "InnoDB") throw failures::wrong_engine(name, is, name);
 }
 
 }  // namespace

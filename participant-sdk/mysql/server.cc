@@ -15,33 +15,6 @@
 #include "participant-sdk/sql/cells.h"
 
 namespace vow::mysql {
-namespace {
-
-error none_free(const options& how) {
-  return error(
-      {.code = "VOW-5235",
-       .what = fmt::format("all {} connections of the resource are in use, and none came back in {} ms",
-                           how.connections_max, how.connection_wait.count()),
-       .hint = "run the transaction again; raise connections_max if it happens often. Branches hold theirs "
-               "until the transaction is ended",
-       .xid = {},
-       .retryable = true});
-}
-
-[[noreturn]] void refuse_repetition(const preparation& as, const preparation* found) {
-  error::facts about{.code = "VOW-5248",
-                     .what = "the branch " + as.branch +
-                             (found != nullptr ? " is prepared already, as " + found->name()
-                                               : std::string(" is being worked on by another session")) +
-                             ": this is a repetition of the request",
-                     .hint = "wait for the answer to the first one, or run the transaction again",
-                     .xid = as.xid,
-                     .retryable = true};
-  if (found != nullptr) throw already_prepared(std::move(about), *found);
-  throw error(std::move(about));
-}
-
-}  // namespace
 
 std::unique_ptr<database> open(sql::connect_function connect, options with) {
   auto made = std::make_unique<server>(std::move(connect), std::move(with));
@@ -65,7 +38,10 @@ server::server(sql::connect_function connect, options with)
       options_(std::move(with)),
       sessions_(
           options_.connections_max, options_.keep_connections,
-          [this] { return std::make_unique<session>(open()); }, [this] { return none_free(options_); }) {}
+          [this] { return std::make_unique<session>(open()); },
+          [this] {
+            return failures::none_free(options_.connections_max, options_.connection_wait.count());
+          }) {}
 
 // Whatever the program's function throws.
 std::unique_ptr<sql::connection> server::connected() const {
@@ -161,7 +137,8 @@ std::unique_ptr<branch> server::begin(const beginning& how) {
     return std::make_unique<xa_branch>(*this, std::move(on), how.as);
   }
   give_back(std::move(on));
-  refuse_repetition(how.as, found == prepared.end() ? nullptr : &*found);
+  if (found == prepared.end()) throw failures::repeated(how.as, "being worked on by another session");
+  throw already_prepared(failures::repeated(how.as, "prepared already, as " + found->name()).about(), *found);
 }
 
 void server::commit_prepared(const preparation& which) { end_by_name(*this, which, ending::commit); }

@@ -26,12 +26,7 @@ std::string setting_up(const std::string& isolation_variable) {
 }  // namespace
 
 session::session(std::unique_ptr<sql::connection> on) : connection_(std::move(on)) {
-  if (connection_ == nullptr) {
-    throw misuse({.code = "VOW-5246",
-                  .what = "the function that connects returned nothing",
-                  .hint = "let it throw what went wrong, or return an open connection",
-                  .xid = {}});
-  }
+  if (connection_ == nullptr) throw failures::no_connection();
   // MySQL has server_uuid, MariaDB has server_uid. Both stay the same when the server restarts. A clone of the
   // server may have the same one; port and directory tell clones on one host apart.
   for (const auto& row :

@@ -23,34 +23,6 @@ std::optional<bool> has_changed_anything(session& on, const std::string& nonce) 
   return seen.rows[0][0] != "0" || seen.rows[0][1] != "0";
 }
 
-namespace {
-
-rolled_back committed_too_late(const preparation& as) {
-  return rolled_back(
-      {.code = "VOW-5272",
-       .what = "branch " + as.branch +
-               " could not be committed: by the server's clock, its transaction's deadline is past",
-       .hint =
-           "run the transaction again with a longer timeout; if it should not have been past, compare the "
-           "clocks of the database and of the coordinator",
-       .xid = as.xid,
-       .retryable = true});
-}
-
-outcome_unknown alone_in_doubt(const preparation& as, const std::string& words) {
-  return outcome_unknown(
-      {.code = "VOW-5273",
-       .what = "XA COMMIT of branch " + as.branch +
-               " failed, and whether it is committed could not be found out in time: " + words,
-       .hint = "do not do it again; client::wait() in this process tells what became of it, as soon as the "
-               "database answers",
-       .xid = as.xid,
-       .retryable = false,
-       .outcome = outcome::unknown});
-}
-
-}  // namespace
-
 xa_branch::xa_branch(server& from, server::lease on, const preparation& as)
     : from_(from),
       lease_(std::move(on)),
@@ -131,7 +103,7 @@ void xa_branch::commit_alone(const preparation& recorded_as) {
     const bool is_in_time = table.add({recorded_as, record::kind::alone, {}, record::state::committed, {}});
     if (!is_in_time) {
       rollback();
-      throw committed_too_late(is_);
+      throw failures::too_late(is_, "be committed");
     }
     run("XA END " + name_);
   } catch (const sql::failure& why) {
@@ -204,7 +176,7 @@ void xa_branch::settle_alone(const preparation& recorded_as, const sql::problem&
   be_over(ending::rollback);
   const auto until = std::chrono::steady_clock::now() + from_.how().release_wait;
   const outcome came_to = record::settle_alone(*from_.records(), recorded_as, until);
-  if (came_to == outcome::unknown) throw alone_in_doubt(recorded_as, why.what());
+  if (came_to == outcome::unknown) throw failures::alone_in_doubt(recorded_as, why.what());
   if (came_to == outcome::rolled_back) throw why;
   be_over(ending::commit);
 }
@@ -224,14 +196,7 @@ error xa_branch::give_up(const sql::problem& said, const std::string& doing) {
     as_such.number = number::xa_rolled_back;
     why = failure(as_such, doing + " of " + is_.name(), is_.xid);
   } else if (said.number == number::xa_wrong_state || said.number == number::xa_unknown) {
-    why = rolled_back(
-        {.code = "VOW-5238",
-         .what = doing + " of " + is_.name() +
-                 " failed: the session is not in the branch any more, so its work is lost (" +
-                 std::to_string(said.number) + ": " + said.words + ")",
-         .hint = "do not reset, reconnect or change the user of the connection in a transaction, and "
-                 "end no XA transaction on it",
-         .xid = is_.xid});
+    why = failures::left_the_branch(is_, doing, said.number, said.words);
   }
   roll_back_here();
   return why;
@@ -254,14 +219,7 @@ ballot xa_branch::find_out_whether_prepared(const sql::problem& said) {
   } catch (const error&) {  // the branch stays doubtful
   }
   if (state_ == state::over) throw why;
-  throw error(
-      {.code = "VOW-5239",
-       .what = "the connection was lost in XA PREPARE of " + is_.name() +
-               ", and nobody could say whether it is prepared (" + why.what() + ")",
-       .hint = "run the transaction again; what may be left of this one is rolled back by itself once the "
-               "server answers",
-       .xid = is_.xid,
-       .retryable = true});
+  throw failures::preparing_in_doubt(is_, why.what());
 }
 
 void xa_branch::be_over(ending how) {
@@ -271,10 +229,7 @@ void xa_branch::be_over(ending how) {
 
 error xa_branch::not_now(const std::string& what) const {
   static constexpr const char* said[] = {"at work", "prepared", "prepared", "in doubt", "over"};
-  return misuse({.code = "VOW-5247",
-                 .what = "the branch " + is_.name() + " is " + said[static_cast<int>(state_)] + ": " + what,
-                 .hint = "run statements before the transaction ends, and end it once",
-                 .xid = is_.xid});
+  return failures::not_now(is_, said[static_cast<int>(state_)], what);
 }
 
 }  // namespace vow::mysql

@@ -73,11 +73,12 @@ void begin_on(server& in, sql::pool<session>::lease& on, const preparation& as,
       const bool is_there = row[2] && preparation::parse(*row[2], there);
       if (!is_there && sql::is_true(row[1])) return;
       roll_back(on);
-      if (is_there) throw failures::there_already(there);
+      if (is_there) throw already_prepared(failures::there_already(there).about(), there);
       throw failures::another_is_at_it(as);
     } catch (const sql::failure& why) {
       const sql::problem said = on->problem_of(why);
-      if (!on.is_reused() || !is_lost(said)) throw failures::not_begun(as, said);
+      if (!on.is_reused() || !is_lost(said))
+        throw failures::not_begun.retryable_if(is_passing(said))(as, said.words);
     }
     in.replace_dead(on);  // it had died while it was idle, and nothing was done on it
   }

@@ -48,6 +48,10 @@ sql::run_function runs_on(session& on) {
   return [&on](const std::string& sql) { return on.run(sql); };
 }
 
+error not_done(const preparation& as, const sql::problem& why) {
+  return failures::not_done.retryable_if(is_lost(why) || is_passing(why))(as, why.words);
+}
+
 void commit(session& on, const preparation& as) {
   const auto found = on.run(fmt::format("select current_setting('{}', true)", mark));
   if (sql::text(found.rows.at(0)[0]) != as.name()) throw failures::ended_by_its_work(as);
@@ -56,7 +60,7 @@ void commit(session& on, const preparation& as) {
   } catch (const sql::failure& why) {
     const sql::problem said = on.problem_of(why);
     if (leaves_doubt(said)) throw failures::local_commit_in_doubt(as, said.words);
-    throw failures::not_done(as, said);
+    throw not_done(as, said);
   }
 }
 
@@ -119,7 +123,7 @@ void record_book::transact(const preparation& as, const transaction& work) {
         return answer_row(in_, *on, about);
       } catch (const sql::failure& why) {
         const sql::problem said = on->problem_of(why);
-        if (is_lost(said) || is_passing(said)) throw failures::not_done(as, said);
+        if (is_lost(said) || is_passing(said)) throw not_done(as, said);
         throw;
       }
     };
@@ -135,7 +139,7 @@ void record_book::transact(const preparation& as, const transaction& work) {
     const sql::problem said = on->problem_of(why);
     const bool is_ours = dynamic_cast<const sql::failure*>(&why) != nullptr;
     undo(on);
-    if (is_ours || is_lost(said) || is_passing(said)) throw failures::not_done(as, said);
+    if (is_ours || is_lost(said) || is_passing(said)) throw not_done(as, said);
     throw;
   } catch (...) {
     undo(on);

@@ -111,8 +111,8 @@ bool server::try_to_end(lease& on, bool commits, const preparation& which, const
     problem = said.words;
     if (is_lost(said)) return false;
     on.give_back();
-    if (said.sqlstate == "42501") throw failures::not_permitted(which, verb(commits), said);
-    if (said.sqlstate == "0A000") throw failures::wrong_database(which, verb(commits), said);
+    if (said.sqlstate == "42501") throw failures::not_permitted(which, verb(commits), said.words);
+    if (said.sqlstate == "0A000") throw failures::wrong_database(which, verb(commits), said.words);
     const bool is_being_ended = said.sqlstate == "55000";  // by another session, now
     if (!is_being_ended && !is_passing(said)) throw failures::not_ended(which, verb(commits), said.words);
     return false;

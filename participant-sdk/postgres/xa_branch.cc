@@ -12,6 +12,29 @@
 #include "participant-sdk/sql/cells.h"
 
 namespace vow::postgres {
+namespace {
+
+error not_prepared(const preparation& as, const sql::problem& why) {
+  return failures::not_prepared.retryable_if(is_passing(why))(as, why.words);
+}
+
+// The server refuses to prepare a branch that has done certain things. All these reasons have the same
+// SQLSTATE, and the message may be in any language. So all reasons are named if none is recognized.
+const char* advice_on(const std::string& words) {
+  static constexpr std::pair<const char*, const char*> traps[] = {
+      {"session-level", "it has locked one object for the session and for the transaction: take one of them"},
+      {"snapshot", "it has exported its snapshot: do so in a transaction of its own"},
+      {"temporary",
+       "it has used a temporary table: use a plain or unlogged table, or a common table expression"},
+      {"LISTEN", "it has used NOTIFY, LISTEN or UNLISTEN: notify after the commit, or write to an outbox"},
+      {"WITH HOLD", "it has opened a cursor WITH HOLD: close it before the end, or read it in full"}};
+  for (const auto& [sign, advice] : traps)
+    if (words.find(sign) != std::string::npos) return advice;
+  return "work in a branch may not use temporary tables, NOTIFY, LISTEN, cursors WITH HOLD, nor export its "
+         "snapshot";
+}
+
+}  // namespace
 
 xa_branch::xa_branch(server& on, const beginning& how, server::lease begun)
     : server_(on),
@@ -74,7 +97,7 @@ bool xa_branch::finish_work() {
   } catch (const std::exception& why) {
     const sql::problem said = let_go(why);
     if (is_lost(said)) throw failures::connection_lost(as_, said.words);
-    throw failures::not_prepared(as_, said);
+    throw not_prepared(as_, said);
   }
 }
 
@@ -116,7 +139,7 @@ void xa_branch::commit_alone(const preparation& recorded_as) {
     sql::record_rows rows([&](const std::string& sql) { return on.run(sql); }, dialect,
                           server_.records()->table());
     if (!rows.add({recorded_as, record::kind::alone, {}, record::state::committed, {}}))
-      throw failures::committed_too_late(recorded_as);
+      throw failures::too_late(recorded_as, "be committed");
     is_committing = true;
     on.run("commit");
   } catch (const error&) {
@@ -124,7 +147,7 @@ void xa_branch::commit_alone(const preparation& recorded_as) {
     throw;
   } catch (const std::exception& why) {
     const sql::problem said = let_go(why);
-    if (!leaves_doubt(said)) throw failures::not_prepared(as_, said);
+    if (!leaves_doubt(said)) throw not_prepared(as_, said);
     if (!is_committing) throw failures::connection_lost(as_, said.words);
     return resolve_alone(recorded_as, said.words);
   }
@@ -178,9 +201,10 @@ ballot xa_branch::resolve_doubt(const std::string& problem) {
 void xa_branch::throw_refusal(const sql::problem& why) const {
   if (why.sqlstate == "55000" && why.words.find("session-level") == std::string::npos)
     throw failures::preparing_is_off(as_);
-  if (why.sqlstate == "0A000" || why.sqlstate == "55000") throw failures::cannot_be_prepared(as_, why.words);
+  if (why.sqlstate == "0A000" || why.sqlstate == "55000")
+    throw failures::cannot_be_prepared(as_, why.words, advice_on(why.words));
   if (why.sqlstate == "53200") throw failures::no_room_to_prepare(as_, why.words);
-  throw failures::not_prepared(as_, why);
+  throw not_prepared(as_, why);
 }
 
 void xa_branch::commit() {

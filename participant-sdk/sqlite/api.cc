@@ -3,7 +3,7 @@
 #include <new>
 #include <utility>
 
-#include "vow/error.h"
+#include "participant-sdk/sqlite/failures.h"
 
 namespace vow::sqlite {
 
@@ -12,12 +12,7 @@ const functions* api = nullptr;
 void use(const functions& of) {
   static const functions first = of;  // the program may unload the library that has `of`
   static const bool is_set = (api = &first, true);
-  if (is_set && first.open_v2 == of.open_v2) return;
-  throw misuse(
-      {.code = "VOW-5164",
-       .what = "this process has two copies of SQLite: one that the program links, and one in a library",
-       .hint = "link SQLite as a shared library everywhere: two copies break each other's locks on a file",
-       .xid = {}});
+  if (!is_set || first.open_v2 != of.open_v2) throw failures::two_copies();
 }
 
 engine_error::engine_error(sqlite3* database, int result)

@@ -22,6 +22,7 @@ void use(const functions& of);
 // What SQLite itself said.
 struct engine_error : std::runtime_error {
   engine_error(sqlite3* database, int result);
+  [[nodiscard]] bool is_busy() const { return code == SQLITE_BUSY || code == SQLITE_LOCKED; }
   int code;
 };
 

@@ -12,9 +12,8 @@
 
 namespace vow::sqlite {
 
-namespace {
-
-void check_library(std::vector<finding>& into) {
+std::vector<finding> check_library() {
+  std::vector<finding> into;
   if (api->compileoption_used("ENABLE_PREUPDATE_HOOK") == 0 || api->libversion_number() < 3'037'000) {
     into.push_back(
         {severity::blocks, "VOW-5150",
@@ -32,9 +31,11 @@ void check_library(std::vector<finding>& into) {
              " can corrupt a database in WAL mode that several connections write to or check-point",
          "use SQLite 3.51.3 or later; until then let one process alone open the file, by one connection"});
   }
+  return into;
 }
 
-void check_settings(engine& on, std::vector<finding>& into) {
+std::vector<finding> check_settings(engine& on) {
+  std::vector<finding> into;
   const std::string mode = text_of(on, "PRAGMA main.journal_mode");
   if (mode != "wal") {
     into.push_back({severity::tells, "VOW-5152", "the journal is in mode " + mode,
@@ -43,7 +44,7 @@ void check_settings(engine& on, std::vector<finding>& into) {
   if (integer_of(on, "PRAGMA main.synchronous") < 2) {
     into.push_back({severity::blocks, "VOW-5153",
                     "PRAGMA synchronous is below FULL: a power failure could lose what was vowed",
-                    "set it to FULL or EXTRA in on_open"});
+                    "set it to FULL or EXTRA in on_open, or allow the loss by may_lose_on_power_failure"});
   }
   const std::string encoding = text_of(on, "PRAGMA encoding");
   if (encoding != "UTF-8") {
@@ -52,9 +53,12 @@ void check_settings(engine& on, std::vector<finding>& into) {
   }
   if (integer_of(on, "SELECT count(*) FROM temp.sqlite_schema") > 0) {
     into.push_back({severity::blocks, "VOW-5155", "the connection has temporary tables, views or triggers",
-                    "make them in another connection"});
+                    "make them in another connection: temporary triggers would fire again at the commit"});
   }
+  return into;
 }
+
+namespace {
 
 void check_tables(engine& on, std::vector<finding>& into) {
   tables all;
@@ -102,10 +106,9 @@ void check_file(engine& on, std::vector<finding>& into) {
 
 std::vector<finding> check(sqlite3* connection) {
   engine on(connection);
-  std::vector<finding> all;
-  check_library(all);
+  std::vector<finding> all = check_library();
   check_file(on, all);
-  check_settings(on, all);
+  for (finding& each : check_settings(on)) all.push_back(std::move(each));
   const std::size_t before = all.size();
   check_records(on, all);
   const bool is_another = all.size() > before && all.back().how == severity::blocks;

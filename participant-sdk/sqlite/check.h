@@ -9,6 +9,10 @@
 
 namespace vow::sqlite {
 
+// A resource does not start if one of these finds something that blocks.
+[[nodiscard]] std::vector<finding> check_library();
+[[nodiscard]] std::vector<finding> check_settings(engine& on);
+
 [[nodiscard]] std::vector<finding> check(sqlite3* connection);
 // As above, for a database that this process uses.
 [[nodiscard]] std::vector<finding> check(database& in);

@@ -5,6 +5,7 @@
 #include <new>
 #include <set>
 
+#include "participant-sdk/sqlite/check.h"
 #include "participant-sdk/sqlite/failures.h"
 #include "participant-sdk/sqlite/permissions.h"
 
@@ -37,10 +38,7 @@ database::database(std::string path, options how) : path_(std::move(path)), how_
   } catch (const engine_error& why) {
     const std::string said = why.what();
     close();
-    throw failures::unusable(
-        "VOW-5151", "SQLite cannot use " + path_ + ": " + said,
-        "check that the path leads to a SQLite database which this process may write to, "
-        "in a directory where it may make files");
+    throw failures::cannot_use(path_, said);
   } catch (...) {
     close();
     throw;
@@ -80,13 +78,15 @@ void database::close() noexcept {
   if (claimed_) all().files.erase(identity_);
 }
 
-void database::open() {
-  if (api->compileoption_used("ENABLE_PREUPDATE_HOOK") == 0 || api->libversion_number() < 3'037'000) {
-    throw failures::unusable(
-        "VOW-5150",
-        std::string("SQLite ") + api->libversion() + " cannot tell which rows a statement changes",
-        "link SQLite 3.37 or later, compiled with SQLITE_ENABLE_PREUPDATE_HOOK");
+void database::refuse(const std::vector<finding>& found) const {
+  for (const finding& each : found) {
+    if (each.how != severity::blocks || (each.code == "VOW-5153" && how_.may_lose_on_power_failure)) continue;
+    throw misuse({each.code, path_ + " cannot be used as it is: " + each.what, each.remedy, {}});
   }
+}
+
+void database::open() {
+  refuse(check_library());
   connection_ = how_.connection.get();
   const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX;
   const int result =
@@ -103,40 +103,15 @@ void database::claim() {
   identity_ = {status.st_dev, status.st_ino};
   const std::lock_guard lock(all().mutex);
   claimed_ = all().files.insert(identity_).second;
-  if (claimed_) return;
-  throw failures::unusable(
-      "VOW-5156", "this process already has a resource on " + path_,
-      "use that one: several connections of one process to a database in WAL mode are not "
-      "safe with SQLite before 3.51.3");
+  if (!claimed_) throw failures::opened_twice(path_);
 }
 
 void database::set_up() {
   execute(connection_, "PRAGMA synchronous = FULL");
   if (how_.on_open) how_.on_open(connection_);
   const std::string mode = text_of(connection_, "PRAGMA journal_mode = WAL");
-  if (mode != "wal") {
-    throw failures::unusable("VOW-5152",
-                             "the journal of " + path_ + " is in mode " + mode + " and will not be in WAL",
-                             "keep it in a file on a local file system that has shared memory");
-  }
-  if (integer_of(connection_, "PRAGMA synchronous") < 2 && !how_.may_lose_on_power_failure) {
-    throw failures::unusable(
-        "VOW-5153",
-        "PRAGMA synchronous is below FULL for " + path_ + ": a power failure could lose what was vowed",
-        "set it to FULL or EXTRA in on_open, or allow the loss by may_lose_on_power_failure");
-  }
-  const std::string encoding = text_of(connection_, "PRAGMA encoding");
-  if (encoding != "UTF-8") {
-    throw failures::unusable(
-        "VOW-5154",
-        path_ + " holds its texts in " + encoding + ", in which not every text can be kept exactly",
-        "copy the data into a database made with PRAGMA encoding = 'UTF-8'");
-  }
-  if (integer_of(connection_, "SELECT count(*) FROM temp.sqlite_schema") > 0) {
-    throw failures::unusable(
-        "VOW-5155", "on_open has made temporary tables, views or triggers for " + path_,
-        "make them in another connection: temporary triggers would fire again at the commit");
-  }
+  if (mode != "wal") throw failures::no_wal(path_, mode);
+  refuse(check_settings(*engine_));
   foreign_keys_ = integer_of(connection_, "PRAGMA foreign_keys") != 0;
 }
 
@@ -147,11 +122,11 @@ void database::install_hooks() {
     all().by_connection.emplace(connection_, this);
   }
   api->set_authorizer(connection_, &database::authorize, this);
-  if (set_hooks() != hooks{}) throw failures::hook_in_the_way(path_, {});
+  if (set_hooks() != hooks{}) throw failures::hook_in_the_way(path_);
 }
 
 void database::check_hooks(const std::string& xid) {
-  if (set_hooks() != hooks{this, this}) throw failures::hook_in_the_way(path_, xid);
+  if (set_hooks() != hooks{this, this}) throw failures::hook_in_the_way(xid, path_);
 }
 
 database::hooks database::set_hooks() {
@@ -183,22 +158,20 @@ int database::authorize(void* self, int action, const char* first, const char* s
 }
 
 void database::check_process() const {
-  if (is_of_this_process()) return;
-  throw failures::unusable("VOW-5157", "the connection to " + path_ + " was opened before fork()",
-                           "fork first, and make the client and its resources in each process");
+  if (!is_of_this_process()) throw failures::opened_before_fork(path_);
 }
 
 database::turn::turn(database& of, line::place& as, clock::time_point until, const std::string& xid,
                      const std::stop_token& stop)
     : of_(of) {
   of.check_process();
-  if (!as.take(until, stop)) throw failures::busy(of.path_, of.waiting_.obstacle(), xid);
+  if (!as.take(until, stop)) throw failures::busy(xid, of.path_, of.waiting_.obstacle());
 }
 
 database::turn::turn(database& of, clock::time_point until, const std::string& xid) : of_(of) {
   of.check_process();
   if (!of.waiting_.take_between(std::min(until, clock::now() + of.how_.wait_max)))
-    throw failures::busy(of.path_, of.waiting_.obstacle(), xid);
+    throw failures::busy(xid, of.path_, of.waiting_.obstacle());
 }
 
 void database::give_back() {

@@ -112,6 +112,7 @@ class database {
   std::atomic<bool> wants_fence_table{false};
 
  private:
+  void refuse(const std::vector<finding>& found) const;
   void open();
   void set_up();
   void install_hooks();

@@ -7,6 +7,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "participant-sdk/core/at_exit.h"
 #include "participant-sdk/sqlite/failures.h"
 #include "participant-sdk/sqlite/kept_rows.h"
 #include "participant-sdk/sqlite/references.h"
@@ -55,40 +56,19 @@ class quiet {
 void put_in_place(database& in, engine& on, const records::found_row& is) {
   const kept_rows kept = kept_rows::decode(is.payload);
   const std::string changed = keeping::changed_since(on, in.known(), kept);
-  if (!changed.empty()) throw failures::changed_behind(in.path(), changed, is.which.xid);
+  if (!changed.empty()) throw failures::changed_behind(is.which, in.path(), changed);
   try {
     keeping::put_in_place(on, in.known(), kept);
   } catch (const engine_error& why) {
     if (why.code != SQLITE_CONSTRAINT) throw;
-    throw failures::changed_behind(in.path(), std::string("rows or indices (") + why.what() + ")",
-                                   is.which.xid);
+    throw failures::changed_behind(is.which, in.path(), fmt::format("rows or indices ({})", why.what()));
   }
   std::uint64_t dangling = 0;
   for (const kept_rows::of_table& each : kept.tables) {
     dangling += dangling_references(on, *in.known().find(each.name), each.rows);
   }
-  if (dangling > kept.dangling) {
-    throw failures::changed_behind(in.path(), "rows that its rows refer to", is.which.xid);
-  }
-}
-
-// Why that preparation cannot be committed, if it is not prepared.
-error cannot_commit(const database& in, const preparation& which, const records::found_row* found) {
-  if (found == nullptr) {
-    return failures::not_ended(
-        "VOW-5258",
-        "nothing is on record in " + in.path() + " of " + which.name() +
-            ": it was committed so long ago that its row is cleaned away, or the file is "
-            "not the one that it was prepared in",
-        "check that the file was not replaced or restored from a backup; then mark the "
-        "branch as ended with `vow tx resolve`",
-        which.xid, false);
-  }
-  return failures::not_ended("VOW-5259",
-                             which.name() + " cannot be committed in " + in.path() +
-                                 ": the branch is on record as " + found->which.name() + ", " +
-                                 std::string(record::name(found->is)),
-                             "this should never happen; keep the file and report it", which.xid, false);
+  if (dangling > kept.dangling)
+    throw failures::changed_behind(is.which, in.path(), "rows that its rows refer to");
 }
 
 void ending(database& in, const preparation& which, const std::function<void(engine& on)>& work) {
@@ -101,8 +81,9 @@ void ending(database& in, const preparation& which, const std::function<void(eng
 bool try_to_commit(database& in, engine& on, const preparation& which, bool is_quiet) {
   transaction all(on);
   const auto found = records::exist(on) ? records::find(on, which) : std::nullopt;
-  const bool is_that = found && found->which == which && found->is != record::state::cancelled;
-  if (!is_that) throw cannot_commit(in, which, found ? &*found : nullptr);
+  if (!found) throw failures::not_on_record(which, in.path());
+  if (found->which != which || found->is == record::state::cancelled)
+    throw failures::cannot_commit(which, in.path(), found->which.name(), record::name(found->is));
   if (found->is == record::state::committed) return true;
   in.known().refresh(on);
   if (in.known().has_rules() && !is_quiet) return false;
@@ -116,9 +97,6 @@ bool try_to_commit(database& in, engine& on, const preparation& which, bool is_q
 
 void between_branches(database& in, const std::string& problem, const std::string& xid,
                       const std::function<void(engine& on)>& work) {
-  const auto not_now = [&](const std::string& why, const std::string& hint) {
-    return failures::not_ended("VOW-5263", problem + " in " + in.path() + " now: " + why, hint, xid, true);
-  };
   try {
     const database::turn turn(in, database::clock::time_point::max(), xid);
     in.as_vow([&] {
@@ -126,17 +104,15 @@ void between_branches(database& in, const std::string& problem, const std::strin
       work(turn.on());
     });
   } catch (const rolled_back&) {  // no turn: nothing is known of any prepared branch
-    throw not_now("a branch of this process is at work in it", "it is tried again by itself");
+    throw failures::not_now(xid, problem, in.path(), "a branch of this process is at work in it", "");
   } catch (const engine_error& why) {
-    const bool is_busy = why.code == SQLITE_BUSY || why.code == SQLITE_LOCKED;
-    throw not_now(why.what(), is_busy ? "another program writes to the database; it is tried again by itself"
-                                      : "mend what SQLite names; it is tried again by itself");
+    throw failures::not_now(
+        xid, in.path(), problem, why.what(),
+        why.is_busy() ? "another program writes to the database; " : "mend what SQLite names; ");
   } catch (const vow::error&) {
     throw;
   } catch (const std::runtime_error& why) {
-    throw failures::not_ended(
-        "VOW-5264", problem + " in " + in.path() + ": what is kept there cannot be read: " + why.what(),
-        "end it with the version of Vow that prepared it", xid, false);
+    throw failures::unreadable(xid, problem, in.path(), why.what());
   }
 }
 
@@ -155,11 +131,7 @@ void rollback_prepared(database& in, const preparation& which) {
     records::make(on);
     const auto found = records::find(on, which);
     if (found && (found->which != which || found->is == record::state::cancelled)) return;
-    if (found && found->is == record::state::committed) {
-      throw failures::not_ended("VOW-5261",
-                                which.name() + " cannot be rolled back in " + in.path() + ": it is committed",
-                                "this should never happen; keep the file and report it", which.xid, false);
-    }
+    if (found && found->is == record::state::committed) throw failures::cannot_roll_back(which);
     if (found) {
       records::finish(on, which, record::state::cancelled);
     } else if (!records::is_past_deadline(on, which.xid)) {
@@ -181,16 +153,8 @@ std::vector<records::found_row> list_prepared(database& in) {
 bool alone(const database& in, const std::function<void()>& task) {
   const std::string path = in.path() + "-vow-recovery";
   const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-  struct closing {
-    int file;
-    ~closing() {
-      if (file != -1) ::close(file);
-    }
-  } const at_end{file};
-  if (file == -1) {
-    throw failures::unusable("VOW-5158", "the file " + path + " cannot be made or opened",
-                             "let this process make files in the directory of its database");
-  }
+  if (file == -1) throw failures::no_lock_file(path);
+  const sdk::AtExit closing([&] { ::close(file); });
   if (::flock(file, LOCK_EX | LOCK_NB) != 0) return false;
   task();
   return true;

@@ -53,13 +53,8 @@ void throw_failed(const sqlite3* on, int result, const std::string& said, const 
   const std::string& path = in == nullptr ? absolute_path : in->path();
   const std::string xid = in == nullptr ? std::string() : in->xid();
   if (in != nullptr && result == SQLITE_AUTH)
-    throw failures::not_permitted(path, in->refusal().empty() ? said : in->refusal(), xid);
-  throw error(
-      {.code = "VOW-5252",
-       .what = "a statement in " + path + " failed: " + said,
-       .hint = "the transaction can go on without the statement, unless SQLite has rolled back all of it; or "
-               "let it roll back",
-       .xid = xid});
+    throw failures::not_permitted(xid, path, in->refusal().empty() ? said : in->refusal());
+  throw failures::statement_failed(xid, path, said);
 }
 
 }  // namespace vow::sqlite

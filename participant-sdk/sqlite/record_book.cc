@@ -13,7 +13,7 @@ namespace vow::sqlite {
 
 bool record_rows::add(const record::row& one) {
   const bool is_attempt = one.kind == record::kind::tcc && one.state == record::state::prepared;
-  if (is_attempt && is_held_) throw failures::own_branch_in_the_way(in_.path(), one.which.xid);
+  if (is_attempt && is_held_) throw failures::own_branch_in_the_way(one.which, in_.path());
   return in_.as_vow([&] {
     statement put(on_,
                   "INSERT OR IGNORE INTO main.vow_branch(xid, branch, nonce, kind, action, state, payload, "
@@ -43,7 +43,7 @@ std::optional<record::row> record_rows::find(const preparation& which) {
   });
   const bool is_to_end = found && found->kind == record::kind::tcc && found->state == record::state::prepared;
   if (is_to_end && is_held_)
-    throw failures::busy(in_.path(), "it is held by a branch of the same transaction", which.xid);
+    throw failures::busy(which, in_.path(), "it is held by a branch of the same transaction");
   return found;
 }
 
@@ -73,7 +73,7 @@ void run(const database& in, const record::book::transaction& work, sqlite3* on,
     throw;
   } catch (const std::exception&) {
     if (in.refusal().empty()) throw;
-    throw failures::not_permitted(in.path(), in.refusal(), as.xid);
+    throw failures::not_permitted(as, in.path(), in.refusal());
   }
 }
 
@@ -87,7 +87,7 @@ void commit(database& in, const writing& all, const preparation& as) {
     const engine_error why(on, result);
     const bool is_still_open = api->get_autocommit(on) == 0;
     if (is_still_open) throw why;
-    throw failures::local_commit_in_doubt(in.path(), as, why.what());
+    throw failures::local_commit_in_doubt(as, in.path() + ": " + why.what());
   });
 }
 
@@ -105,7 +105,7 @@ void record_book::make() {
 void record_book::transact(const preparation& as, const transaction& work) {
   // A step of a saga comes when its transaction is committed. So it waits for that branch, as for those of others.
   const bool is_step = as.is_saga_step();
-  if (!is_step && in_.has_branch_of(as.xid)) throw failures::own_branch_in_the_way(in_.path(), as.xid);
+  if (!is_step && in_.has_branch_of(as.xid)) throw failures::own_branch_in_the_way(as, in_.path());
   try {
     bool is_held = false;
     const auto look = [&](engine& on) -> std::string {
@@ -119,7 +119,7 @@ void record_book::transact(const preparation& as, const transaction& work) {
     run(in_, work, all.connection(), table, as);
     commit(in_, all, as);
   } catch (const engine_error& why) {
-    throw failures::action_not_done(in_.path(), as, why.what());
+    throw failures::action_not_done(as, in_.path(), why.what());
   }
 }
 

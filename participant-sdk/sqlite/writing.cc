@@ -25,10 +25,9 @@ writing::writing(database& in, clock::time_point until, const std::string& xid, 
     try {
       holder = in.as_vow([&] { return try_to_begin(until, first); });
     } catch (const engine_error& why) {
-      const bool is_busy = why.code == SQLITE_BUSY || why.code == SQLITE_LOCKED;
-      if (!is_busy) {
+      if (!why.is_busy()) {
         undo();
-        throw failures::not_prepared(in.path(), why.what(), xid);
+        throw failures::not_prepared(xid, in.path(), why.what());
       }
       holder = "another program, which writes to it";
     } catch (...) {
@@ -66,22 +65,11 @@ std::string writing::try_to_begin(clock::time_point until, const look& first) {
 // SQLite checks deferred foreign keys at COMMIT, but a branch undoes its work before that when it prepares.
 void writing::check_still_whole(const std::string& xid) const {
   in_.check_hooks(xid);
-  if (api->get_autocommit(connection()) != 0) {
-    throw rolled_back(
-        {.code = "VOW-5262",
-         .what = "SQLite has rolled back the work in " + in_.path() +
-                 ": a statement or trigger failed with ROLLBACK as its conflict clause, or there was no room",
-         .hint = "use ABORT in its place, which undoes the statement alone; run the transaction again",
-         .xid = xid});
-  }
+  if (api->get_autocommit(connection()) != 0) throw failures::rolled_back_by_sqlite(xid, in_.path());
   int violations = 0;
   int highest = 0;
   api->db_status(connection(), SQLITE_DBSTATUS_DEFERRED_FKS, &violations, &highest, 0);
-  if (violations == 0) return;
-  throw rolled_back({.code = "VOW-5253",
-                     .what = "the work in " + in_.path() + " leaves deferred foreign keys that lead nowhere",
-                     .hint = "insert the rows that are referred to, before the transaction commits",
-                     .xid = xid});
+  if (violations != 0) throw failures::dangling_keys(xid, in_.path());
 }
 
 void writing::undo() noexcept {

@@ -21,12 +21,7 @@ xa_branch::xa_branch(database& in, preparation as, database::clock::time_point u
 bool xa_branch::ask(const row_request& about) {
   if (about.is == row_request::kind::fence && in_.known().find(about.table) == nullptr) {
     in_.wants_fence_table = true;
-    throw rolled_back({.code = "VOW-5045",
-                       .what = "the table vow_fence is missing in " + in_.path() +
-                               ", and cannot be made while a branch is at work",
-                       .hint = "run the transaction again, which makes the table",
-                       .xid = as_.xid,
-                       .retryable = true});
+    throw failures::no_fence_table(as_, in_.path());
   }
   is_relied_on_ = is_relied_on_ || about.is != row_request::kind::advance;
   return answer_row(in_, connection(), about);
@@ -43,35 +38,11 @@ std::string xa_branch::look(engine& on) const {
 // A branch does its work only once, even if the request for it is repeated.
 void xa_branch::check_record(engine& on) const {
   const auto found = records::find(on, as_);
-  const std::string where = "the branch " + as_.branch + " in " + in_.path();
-  if (found && found->is == record::state::prepared) {
-    throw already_prepared({.code = "VOW-5255",
-                            .what = where + " is prepared already, as " + found->which.name(),
-                            .hint = "vote for that preparation; do not repeat the work",
-                            .xid = as_.xid},
-                           found->which);
-  }
-  if (found && found->is == record::state::cancelled) {
-    throw rolled_back({.code = "VOW-5254",
-                       .what = where + " was rolled back before its work began",
-                       .hint = "nothing is to be done: the transaction is over",
-                       .xid = as_.xid});
-  }
-  if (found) {
-    throw vow::error({.code = "VOW-5256",
-                      .what = where + " is committed already",
-                      .hint = "nothing is to be done: an earlier call for this branch did the work",
-                      .xid = as_.xid,
-                      .outcome = vow::outcome::committed});
-  }
-  if (!records::is_past_deadline(on, as_.xid)) return;
-  throw rolled_back({.code = "VOW-5257",
-                     .what = where + " cannot begin: the deadline of its transaction is past",
-                     .hint =
-                         "run the transaction again with a longer timeout; if it should not have been past, "
-                         "compare the clocks of this machine and of the coordinator",
-                     .xid = as_.xid,
-                     .retryable = true});
+  if (found && found->is == record::state::prepared)
+    throw already_prepared(failures::there_already(found->which, in_.path()).about(), found->which);
+  if (found && found->is == record::state::cancelled) throw failures::cancelled_before(as_, in_.path());
+  if (found) throw failures::committed_before(as_);
+  if (records::is_past_deadline(on, as_.xid)) throw failures::begun_too_late(as_, "begin");
 }
 
 // Runs `end`, and gives the connection back even if it throws.
@@ -85,7 +56,7 @@ void xa_branch::as_its_end(const std::function<void(engine& on)>& end) {
   } catch (const std::exception& why) {
     const std::string said = why.what();
     give_up();
-    throw failures::not_prepared(in_.path(), said, as_.xid);
+    throw failures::not_prepared(as_, in_.path(), said);
   }
 }
 
@@ -107,13 +78,13 @@ void xa_branch::commit_here(engine& on, const preparation& recorded_as) {
   if (touched_.taken().empty()) return;
   records::clean(on, in_.how().retention);
   if (!record_rows(in_, on, false).add({recorded_as, record::kind::alone, {}, record::state::committed, {}}))
-    throw failures::committed_too_late(in_.path(), recorded_as);
+    throw failures::committed_too_late(recorded_as, "be committed");
   const int result = api->exec(on, "COMMIT", nullptr, nullptr, nullptr);
   if (result == SQLITE_OK) return;
   const engine_error why(on, result);
   const bool is_still_open = api->get_autocommit(on) == 0;
   if (is_still_open) throw why;
-  throw failures::alone_in_doubt(in_.path(), recorded_as, why.what());
+  throw failures::alone_in_doubt(recorded_as, in_.path() + ": " + why.what());
 }
 
 // A branch that touched nothing has nothing to put in place later, so it votes read-only and is over. Others can then

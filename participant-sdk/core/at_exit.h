@@ -1,0 +1,19 @@
+// Calls a function when its scope is left, in whichever way. The function must not throw.
+#pragma once
+
+#include <utility>
+
+namespace vow::sdk {
+
+template <class Function>
+class AtExit {
+ public:
+  explicit AtExit(Function function) : function_(std::move(function)) {}
+  AtExit(const AtExit&) = delete;
+  ~AtExit() { function_(); }
+
+ private:
+  Function function_;
+};
+
+}  // namespace vow::sdk
