@@ -5,7 +5,7 @@ vow_library(sdk
     core/failures.cc core/lease_keeper.cc core/link.cc core/link_reports.cc core/locks.cc core/names.cc core/paths.cc
     core/record.cc core/recovery.cc core/resource.cc core/rows.cc core/saga_run.cc core/saga_steps.cc core/served_calls.cc core/service.cc core/shared_branches.cc
     core/shared_work.cc core/side_by_side.cc core/tasks.cc core/transaction.cc core/transaction_end.cc
-    core/waiting.cc sql/records.cc sql/rows.cc postgres/begin.cc postgres/check.cc 
+    core/waiting.cc sql/records.cc sql/dialect.cc postgres/begin.cc postgres/check.cc 
     postgres/records.cc postgres/rows.cc postgres/server.cc postgres/session.cc postgres/xa_branch.cc mysql/check.cc
     mysql/ending.cc mysql/errors.cc mysql/names.cc mysql/records.cc mysql/release.cc mysql/rows.cc mysql/server.cc
     mysql/session.cc mysql/xa_branch.cc sqlite/api.cc sqlite/check.cc sqlite/database.cc sqlite/encoding.cc

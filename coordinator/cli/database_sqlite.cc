@@ -62,14 +62,14 @@ class SqliteDatabase final : public ParticipantDatabase {
 
   std::vector<PreparedBranch> prepared() override {
     std::vector<PreparedBranch> all;
-    for (auto& each : sqlite::records::list(reading().get(), false, listed_max, true))
+    for (auto& each : sqlite::records::list(reading().get(), false, listed_max))
       all.push_back({std::move(each.which), each.kind, each.age, each.kind != "xa"});
     return all;
   }
 
   std::vector<EndedBranch> ended(std::size_t at_most) override {
     std::vector<EndedBranch> all;
-    for (auto& each : sqlite::records::list(reading().get(), true, at_most, true))
+    for (auto& each : sqlite::records::list(reading().get(), true, at_most))
       all.push_back({std::move(each.which), std::move(each.kind), each.state == record::state::committed});
     return all;
   }

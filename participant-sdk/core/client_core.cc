@@ -10,6 +10,7 @@
 #include "coordinator/base/endpoint.h"
 #include "coordinator/txn/branch.h"
 #include "participant-sdk/core/actions.h"
+#include "participant-sdk/core/at_exit.h"
 #include "participant-sdk/core/failures.h"
 #include "participant-sdk/core/side_by_side.h"
 
@@ -98,14 +99,9 @@ client_core::~client_core() {
 }
 
 void client_core::side_by_side(std::vector<std::function<void()>> all) {
-  struct Presence {
-    explicit Presence(std::atomic<std::uint32_t>& count) : count_(count), others(count.fetch_add(1)) {}
-    ~Presence() { --count_; }
-    std::atomic<std::uint32_t>& count_;
-    const std::uint32_t others;
-  };
-  const Presence here(at_once_);
-  if (!probe_ && here.others < crowd) return sdk::side_by_side(helpers_, std::move(all));
+  const std::uint32_t others = at_once_++;
+  const AtExit leave([&] { --at_once_; });
+  if (!probe_ && others < crowd) return sdk::side_by_side(helpers_, std::move(all));
   for (const auto& each : all) each();
 }
 

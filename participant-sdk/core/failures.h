@@ -142,6 +142,9 @@ inline constexpr ErrorText<rolled_back, 1> attempt_in_doubt{
     "past",
     may_retry};
 
+inline constexpr ErrorText<misuse> unsound_name{"VOW-5245", "\"{name}\" is no name of a preparation",
+                                                "take the preparation as the transaction gives it"};
+
 // --- of all databases, each of which has its own code for them
 
 inline constexpr ErrorText<error, 1> local_commit_in_doubt{

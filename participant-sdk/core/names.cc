@@ -1,4 +1,6 @@
 // The names of preparations in databases.
+#include <array>
+
 #include "coordinator/txn/branch.h"
 #include "coordinator/txn/xid.h"
 
@@ -44,49 +46,16 @@ bool preparation::parse(std::string_view name, preparation& into) {
 }
 
 std::string_view name(outcome of) {
-  switch (of) {
-    case outcome::committed:
-      return "committed";
-    case outcome::rolled_back:
-      return "rolled back";
-    case outcome::unknown:
-      return "unknown";
-  }
-  return "?";
+  return of == outcome::committed ? "committed" : of == outcome::rolled_back ? "rolled back" : "unknown";
 }
 
 std::string_view name(step of) {
-  switch (of) {
-    case step::enlist:
-      return "enlist";
-    case step::prepare:
-      return "prepare";
-    case step::vote:
-      return "vote";
-    case step::commit:
-      return "commit";
-    case step::decide:
-      return "decide";
-    case step::end:
-      return "end";
-    case step::acknowledge:
-      return "acknowledge";
-  }
-  return "?";
+  return std::array{"enlist", "prepare", "vote", "commit", "decide", "end", "acknowledge"}.at(
+      static_cast<std::size_t>(of));
 }
 
 std::string_view name(log_level level) {
-  switch (level) {
-    case log_level::debug:
-      return "debug";
-    case log_level::info:
-      return "info";
-    case log_level::warning:
-      return "warning";
-    case log_level::error:
-      return "error";
-  }
-  return "?";
+  return std::array{"debug", "info", "warning", "error"}.at(static_cast<std::size_t>(level));
 }
 
 }  // namespace vow

@@ -1,45 +1,29 @@
 #include "vow/record.h"
 
+#include <algorithm>
+#include <array>
 #include <thread>
 
 #include "coordinator/txn/xid.h"
 
 namespace vow::record {
+namespace {
 
-std::string_view name(kind of) {
-  switch (of) {
-    case kind::tcc:
-      return "tcc";
-    case kind::hooks:
-      return "hooks";
-    case kind::alone:
-      return "alone";
-    case kind::step:
-      return "step";
-  }
-  return "?";
+constexpr std::array<std::string_view, 5> kinds{"tcc", "hooks", "alone", "step", "xa"};
+constexpr std::array<std::string_view, 4> states{"attempting", "prepared", "committed", "cancelled"};
+
+template <class Value>
+Value value_of(const auto& names, std::string_view text, Value otherwise) {
+  const auto at = std::ranges::find(names, text);
+  return at == names.end() ? otherwise : static_cast<Value>(at - names.begin());
 }
 
-std::string_view name(state of) {
-  switch (of) {
-    case state::attempting:
-      return "attempting";
-    case state::prepared:
-      return "prepared";
-    case state::committed:
-      return "committed";
-    case state::cancelled:
-      return "cancelled";
-  }
-  return "?";
-}
+}  // namespace
 
-std::optional<state> state_of(std::string_view text) {
-  for (const state each : {state::attempting, state::prepared, state::committed, state::cancelled}) {
-    if (name(each) == text) return each;
-  }
-  return std::nullopt;
-}
+std::string_view name(kind of) { return kinds.at(static_cast<std::size_t>(of)); }
+std::string_view name(state of) { return states.at(static_cast<std::size_t>(of)); }
+kind kind_of(std::string_view text) { return value_of(kinds, text, kind::hooks); }
+state state_of(std::string_view text) { return value_of(states, text, state::cancelled); }
 
 std::int64_t deadline_ms_of(const preparation& which) {
   return which.is_saga_step() ? saga_runs : deadline_ms_of(which.xid);

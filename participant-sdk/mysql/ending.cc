@@ -40,17 +40,15 @@ error held_by_another(const preparation& which, ending how, const std::string& h
 std::optional<sql::problem> try_to_end(server& at, const preparation& which, ending how,
                                        const std::string& prepared_on) {
   const std::string name = xa_name(which);
-  session on = at.fresh();
+  const auto fresh = at.fresh();
+  session& on = *fresh;
   // While we have the lock, no other session of Vow works on the branch, prepares it or ends it.
   if (!take_lock(on, lock_name(which), at.how().release_wait)) {
     throw held_by_another(which, how, lock_holder(on, lock_name(which)));
   }
-  if (!on.server().detaches_at_prepare) at.released().wait_for(on, which);
+  if (!on.server().detaches_at_prepare) wait_for_release(on, which, at.released());
   const auto problem = on.try_run(verb(how) + " " + name);
-  if (!problem || problem->number == number::xa_rolled_back) {
-    at.done_with(std::move(on));
-    return std::nullopt;
-  }
+  if (!problem || problem->number == number::xa_rolled_back) return std::nullopt;
   if (is_lost(*problem)) return problem;
   if (problem->number != number::xa_unknown) throw not_ended(*problem, which, how);
   if (is_listed(on, which)) {
@@ -59,10 +57,7 @@ std::optional<sql::problem> try_to_end(server& at, const preparation& which, end
   }
   const bool is_there =
       prepared_on.empty() ? at.is_same_server(on.server().identity) : prepared_on == on.server().identity;
-  if (how == ending::rollback || is_there) {
-    at.done_with(std::move(on));
-    return std::nullopt;
-  }
+  if (how == ending::rollback || is_there) return std::nullopt;
   throw failures::other_server(which, prepared_on.empty() ? "not known" : prepared_on, on.server().identity);
 }
 

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "participant-sdk/core/at_exit.h"
 #include "participant-sdk/mysql/errors.h"
-#include "participant-sdk/mysql/rows.h"
 #include "participant-sdk/mysql/server.h"
 #include "participant-sdk/sql/cells.h"
 
@@ -13,30 +13,12 @@
 
 namespace vow::mysql {
 
-// If the row exists already, the update locks it as find() does. INSERT IGNORE would only take a shared lock, and of
-// two transactions that share it neither could change the row. LAST_INSERT_ID tells that the row existed; the count of
-// changed rows does not, on connections that count the rows found.
-const sql::dialect dialect{
-    .now = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)",
-    .bytes = [](const std::string& digits) { return "X'" + digits + "'"; },
-    .text = [](const std::string& digits) { return "_utf8mb4 X'" + digits + "'"; },
-    .bytes_of = [](std::string_view column) { return fmt::format("HEX({})", column); },
-    .text_of = [](std::string_view column) { return fmt::format("HEX(CONVERT({} USING utf8mb4))", column); },
-    .from_no_table = " FROM DUAL",
-    .unless_there =
-        [](const std::string& table) {
-          return "ON DUPLICATE KEY UPDATE state=IF(LAST_INSERT_ID(1)," + table + ".state,NULL)";
-        }};
-
 std::string table_in(const std::string& database) {
   return database.empty() ? "vow_branch" : sql::in_quotes(database, '`') + ".vow_branch";
 }
 
 namespace {
 
-sql::run_function runs_on(session& on) {
-  return [&on](const std::string& sql) { return on.run(sql); };
-}
 // Its errors name the branch, and do not show what the program keeps.
 sql::run_function runs_for(const preparation& as, session& on) {
   return [&as, &on](const std::string& sql) {
@@ -74,13 +56,11 @@ void make_table(session& on, const std::string& name, std::string_view statement
 
 // The caller's own branch may have the pool's last connection. Names are bytes: no collation may take two for the same.
 std::string server::make_fence_table() {
-  session on = fresh();
-  make_table(on, "vow_fence",
+  const auto on = fresh();
+  make_table(*on, "vow_fence",
              "CREATE TABLE IF NOT EXISTS vow_fence (name VARBINARY(200) PRIMARY KEY, token BIGINT NOT NULL, "
              "uses BIGINT NOT NULL DEFAULT 0) ENGINE=InnoDB");
-  std::string name = on.home() + ".vow_fence";
-  done_with(std::move(on));
-  return name;
+  return on->home() + ".vow_fence";
 }
 
 void record_book::make() {
@@ -98,75 +78,39 @@ void record_book::look_for_table() {
 
 void record_book::transact(const preparation& as, const transaction& work) {
   server::lease on = in_.take();
+  const sdk::AtExit end([&] { give_back(std::move(on)); });  // which rolls back what is not committed
   for (const char* each : {"SET SESSION autocommit=0", "SAVEPOINT vow_work"}) on->run(each);
+  const auto ask = [&](const row_request& about) {
+    try {
+      return answer_row(*on, in_.how().version_column, about);
+    } catch (const sql::failure& why) {
+      if (is_passing(why.about())) throw failure(why.about(), "asking for a row of " + about.table, as.xid);
+      throw;
+    }
+  };
   try {
-    const auto ask = [&](const row_request& about) {
-      try {
-        return answer_row(*on, in_.how().version_column, about);
-      } catch (const sql::failure& why) {
-        if (is_passing(why.about())) throw failure(why.about(), "asking for a row of " + about.table, as.xid);
-        throw;
-      }
-    };
     sql::record_rows table(runs_for(as, *on), dialect, table_in(on->home()), ask);
     work(on->connection().begin_work(), table);
     commit(*on, as);
   } catch (const error&) {
-    give_back(std::move(on));  // which rolls it back
     throw;
   } catch (const refused&) {  // whatever the database said last
-    give_back(std::move(on));
     throw;
   } catch (const std::exception& why) {
     // A transient error is reported as retryable. Any other exception is the program's own.
     const sql::problem said = on->connection().problem_of(why);
-    give_back(std::move(on));
     if (!is_passing(said)) throw;
     throw failure(said, "the local transaction of " + as.name() + " (" + why.what() + ")", as.xid);
-  } catch (...) {
-    give_back(std::move(on));
-    throw;
   }
-  give_back(std::move(on));
 }
 
-std::vector<record::book::listed> record_book::list(bool have_ended, std::size_t at_most) {
+void record_book::with_table(const std::string& doing, const table_use& use) {
   server::lease on = in_.take();
-  auto all = sql::list_records(have_ended, at_most, runs_on(*on), dialect);
-  give_back(std::move(on));
-  return all;
-}
-
-bool record_book::says_committed(const std::string& xid) {
-  server::lease on = in_.take();
-  const auto run = [&](const std::string& sql) {
-    sql::answer all;
-    const auto problem = on->try_run(sql, &all);
-    if (problem && problem->number != number::no_such_table)
-      throw failure(*problem, "looking for " + xid + " in the table vow_branch", xid);
-    return all;
-  };
-  const bool does = sql::has_committed_record(run, xid);
-  give_back(std::move(on));
-  return does;
-}
-
-std::vector<std::string> record_book::old_sagas(const std::string& after, std::size_t at_most) {
-  server::lease on = in_.take();
-  auto all = sql::old_sagas(after, at_most, runs_on(*on), dialect, in_.how().retention);
-  give_back(std::move(on));
-  return all;
-}
-
-void record_book::sagas_have_ended(const std::vector<std::string>& xids) {
-  server::lease on = in_.take();
-  sql::sagas_have_ended(xids, runs_on(*on), dialect);
-  give_back(std::move(on));
-}
-
-void record_book::clean() {
-  server::lease on = in_.take();
-  sql::clean_records(runs_on(*on), dialect, in_.how().retention);
+  try {
+    use([&](const std::string& sql) { return on->connection().run(sql); });
+  } catch (const sql::failure& why) {
+    if (why.about().number != number::no_such_table) throw failure(why.about(), doing);
+  }
   give_back(std::move(on));
 }
 

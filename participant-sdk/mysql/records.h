@@ -12,11 +12,8 @@
 #include <atomic>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "participant-sdk/sql/records.h"
-
-#include "vow/record.h"
 
 namespace vow::mysql {
 
@@ -28,19 +25,14 @@ extern const sql::dialect dialect;
 [[nodiscard]] std::string table_in(const std::string& database);
 
 // Thread-safe. The table is in the database that connections are opened in.
-class record_book final : public record::book {
+class record_book final : public sql::book {
  public:
-  explicit record_book(server& in) : in_(in) {}
+  record_book(server& in, std::chrono::milliseconds retention) : book(dialect, retention), in_(in) {}
 
   void make() override;
   void look_for_table() override;
   [[nodiscard]] bool is_there() const override { return is_there_; }
   void transact(const preparation& as, const transaction& work) override;
-  [[nodiscard]] std::vector<listed> list(bool have_ended, std::size_t at_most) override;
-  [[nodiscard]] bool says_committed(const std::string& xid) override;
-  [[nodiscard]] std::vector<std::string> old_sagas(const std::string& after, std::size_t at_most) override;
-  void sagas_have_ended(const std::vector<std::string>& xids) override;
-  void clean() override;
 
   static constexpr std::string_view table_sql =
       "CREATE TABLE IF NOT EXISTS vow_branch ("
@@ -54,6 +46,8 @@ class record_book final : public record::book {
       "PRIMARY KEY (xid,branch),KEY vow_branch_state (state,created_at)) ENGINE=InnoDB";
 
  private:
+  void with_table(const std::string& doing, const table_use& use) override;
+
   server& in_;
   std::atomic<bool> is_there_{false};
 };

@@ -1,54 +1,38 @@
 #include "participant-sdk/mysql/release.h"
 
 #include <thread>
-#include <utility>
 
 #include "participant-sdk/mysql/names.h"
 
 namespace vow::mysql {
+namespace {
 
-void releases::wait_for(session& on, const preparation& which) {
-  std::this_thread::sleep_until(free_since(on, which.name()) + enough);
-}
-
-void releases::forget(const preparation& which) {
-  const std::lock_guard lock(mutex_);
-  since_.erase(which.name());
-}
-
-releases::instant releases::free_since(session& on, const std::string& own) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (const auto known = since_.find(own); known != since_.end()) return known->second;
-  }
-  const std::vector<std::string> free = free_now(on, own);
-  const instant now = std::chrono::steady_clock::now();
-  const std::lock_guard lock(mutex_);
-  std::map<std::string, instant> still;
-  for (const std::string& name : free) {
-    const auto known = since_.find(name);
-    still.emplace(name, known == since_.end() ? now : known->second);
-  }
-  since_ = std::move(still);
-  const auto found = since_.find(own);
-  return found == since_.end() ? instant() : found->second;
-}
-
-std::vector<std::string> releases::free_now(session& on, const std::string& own) {
-  std::vector<std::string> names;
+// The prepared branches whose lock nobody else holds: `own`, and some 1,000 others.
+std::vector<preparation> free_now(session& on, const preparation& own) {
+  std::vector<preparation> asked, free;
   std::string question = "SELECT 1";
   for (const preparation& each : prepared_in(on)) {
-    const bool is_own = each.name() == own;
-    if (!is_own && names.size() > 1'000) continue;
-    names.push_back(each.name());
-    question += is_own ? ",1" : ",IS_FREE_LOCK('" + lock_name(each) + "')";
+    if (each != own && asked.size() > 1'000) continue;
+    asked.push_back(each);
+    question += each == own ? ",1" : ",IS_FREE_LOCK('" + lock_name(each) + "')";
   }
   const auto answer = on.run(question).rows.at(0);
-  std::vector<std::string> free;
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    if (answer.at(i + 1) == "1") free.push_back(names[i]);
+  for (std::size_t i = 0; i < asked.size(); ++i) {
+    if (answer.at(i + 1) == "1") free.push_back(asked[i]);
   }
   return free;
+}
+
+}  // namespace
+
+// A branch that is not prepared needs no wait.
+void wait_for_release(session& on, const preparation& which, sightings& free) {
+  constexpr std::chrono::seconds enough{1};
+  if (const auto since = free.first(which)) return std::this_thread::sleep_until(*since + enough);
+  const std::vector<preparation> listed = free_now(on, which);
+  for (const database::found& each : free.see(listed, std::chrono::steady_clock::now())) {
+    if (each.which == which) std::this_thread::sleep_for(enough - each.age);
+  }
 }
 
 }  // namespace vow::mysql

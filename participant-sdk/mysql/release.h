@@ -13,38 +13,13 @@
 // each branch.
 #pragma once
 
-#include <chrono>
-#include <map>
-#include <mutex>
-#include <string>
-#include <vector>
-
 #include "participant-sdk/mysql/session.h"
-
-#include "vow/branch.h"
+#include "participant-sdk/mysql/sightings.h"
 
 namespace vow::mysql {
 
-// Thread-safe.
-class releases {
- public:
-  static constexpr std::chrono::seconds enough{1};
-
-  // Returns once InnoDB has let go of `which`. The session `on` must have the lock of that branch.
-  void wait_for(session& on, const preparation& which);
-  // To be called if a session holds the branch without ever having had its lock.
-  void forget(const preparation& which);
-
- private:
-  using instant = std::chrono::steady_clock::time_point;
-
-  // A branch that is not prepared needs no wait.
-  [[nodiscard]] instant free_since(session& on, const std::string& own);
-  // The names of the prepared branches whose lock nobody else holds: `own`, and some 1,000 others.
-  [[nodiscard]] static std::vector<std::string> free_now(session& on, const std::string& own);
-
-  std::mutex mutex_;  // guards what follows
-  std::map<std::string, instant> since_;
-};
+// Returns once InnoDB has let go of `which`. The session `on` must have the lock of that branch. `free` keeps since when the
+// locks of prepared branches are free. It has to forget a branch that a session holds without ever having had its lock.
+void wait_for_release(session& on, const preparation& which, sightings& free);
 
 }  // namespace vow::mysql

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "participant-sdk/core/at_exit.h"
 #include "participant-sdk/mysql/check.h"
 #include "participant-sdk/mysql/ending.h"
 #include "participant-sdk/mysql/errors.h"
@@ -18,18 +19,17 @@ namespace vow::mysql {
 
 std::unique_ptr<database> open(sql::connect_function connect, options with) {
   auto made = std::make_unique<server>(std::move(connect), std::move(with));
-  session first = made->fresh();
-  refuse_unusable(check(first, made->how()), made->how(), first.home());
+  const auto first = made->fresh();
+  refuse_unusable(check(*first, made->how()), made->how(), first->home());
   // Branches on MySQL write to the table (xa_branch::keep_locks()).
-  if (first.server().detaches_at_prepare) {
+  if (first->server().detaches_at_prepare) {
     made->records()->make();
     for (const char* use : {"INSERT INTO vow_branch SELECT * FROM vow_branch WHERE 1 = 0",
                             "DELETE FROM vow_branch WHERE 1 = 0"})
-      first.run(use);
+      first->run(use);
   } else {
     made->records()->look_for_table();
   }
-  made->done_with(std::move(first));
   return made;
 }
 
@@ -37,8 +37,7 @@ server::server(sql::connect_function connect, options with)
     : connect_(std::move(connect)),
       options_(std::move(with)),
       sessions_(
-          options_.connections_max, options_.keep_connections,
-          [this] { return std::make_unique<session>(open()); },
+          options_.connections_max, options_.keep_connections, [this] { return open(); },
           [this] {
             return failures::none_free(options_.connections_max, options_.connection_wait.count());
           }) {}
@@ -54,18 +53,21 @@ std::unique_ptr<sql::connection> server::connected() const {
   }
 }
 
-session server::open() {
-  session made(connected());
+std::unique_ptr<session> server::open() {
+  auto made = std::make_unique<session>(connected());
   const std::lock_guard lock(mutex_);
-  if (first_server_.empty()) first_server_ = made.server().identity;
-  is_mariadb_ = made.server().is_mariadb;
+  if (first_server_.empty()) first_server_ = made->server().identity;
+  is_mariadb_ = made->server().is_mariadb;
   return made;
 }
 
-session server::fresh() {
-  session made = open();
-  made.run(setup(made, instant::max()));
-  return made;
+std::shared_ptr<session> server::fresh() {
+  auto made = open();
+  made->run(setup(*made, instant::max()));
+  return {made.release(), [is_lent = !options_.keep_connections](session* used) {
+            const std::unique_ptr<session> last(used);
+            if (is_lent && last->renew()) last->hand_back();
+          }};
 }
 
 bool server::is_same_server(const std::string& identity) const {
@@ -145,32 +147,17 @@ void server::commit_prepared(const preparation& which) { end_by_name(*this, whic
 void server::rollback_prepared(const preparation& which) { end_by_name(*this, which, ending::rollback); }
 
 std::vector<database::found> server::list_prepared() {
-  session on = fresh();
-  const std::vector<preparation> prepared = prepared_in(on);
-  done_with(std::move(on));
+  const std::vector<preparation> prepared = prepared_in(*fresh());
   return seen_.see(prepared, std::chrono::steady_clock::now());
 }
 
 bool server::alone(const std::function<void()>& task) {
-  session on = fresh();
-  // A database may have any name, but MySQL allows 64 characters for a lock: so the name is hashed (FNV-1a).
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char c : on.home()) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
-  const std::string lock = "vow.recovery." + std::to_string(hash);
-  if (!take_lock(on, lock, std::chrono::seconds(0))) {
-    done_with(std::move(on));
-    return false;
-  }
+  const auto on = fresh();
+  // A database may have any name, but MySQL allows 64 characters for a lock.
+  const std::string lock = "vow.recovery." + std::to_string(sql::hash_of(on->home()));
+  if (!take_lock(*on, lock, std::chrono::seconds(0))) return false;
   // Releases the lock explicitly: the server takes a while to notice that a session was closed.
-  struct at_end {
-    const server& of;
-    session& on;
-    const std::string& lock;
-    ~at_end() {
-      release_lock(on, lock);
-      of.done_with(std::move(on));
-    }
-  } const releases{*this, on, lock};
+  const sdk::AtExit release([&] { release_lock(*on, lock); });
   task();
   return true;
 }
@@ -188,20 +175,12 @@ std::vector<std::int64_t> server::waiting(const std::vector<std::int64_t>& sessi
             "performance_schema.threads t ON t.thread_id = w.requesting_thread_id JOIN "
             "performance_schema.events_statements_current s ON s.thread_id = t.thread_id "
             "WHERE t.processlist_id IN ({}) AND s.timer_wait > {}000000000";
-  std::vector<std::int64_t> all;
-  for (const auto& row :
-       beside_.run(fmt::format(fmt::runtime(question), fmt::join(sessions, ","), at_least.count())).rows)
-    all.push_back(sql::number(row.at(0)));
-  return all;
+  return sql::numbers(
+      beside_.run(fmt::format(fmt::runtime(question), fmt::join(sessions, ","), at_least.count())));
 }
 
 void server::interrupt(std::int64_t session) { (void)beside_.run(fmt::format("KILL QUERY {}", session)); }
 
-std::vector<finding> server::examine() {
-  session on = fresh();
-  std::vector<finding> found = mysql::examine(on, options_);
-  done_with(std::move(on));
-  return found;
-}
+std::vector<finding> server::examine() { return mysql::examine(*fresh(), options_); }
 
 }  // namespace vow::mysql

@@ -62,14 +62,10 @@ class server final : public database {
   [[nodiscard]] lease take_with_lock(const std::string& lock, instant deadline, bool& has_lock,
                                      const std::string& then = "DO 0", const std::stop_token& stop = {});
   // An extra connection that does not count towards connections_max, so that branches can be ended while
-  // prepared branches hold all the others.
-  [[nodiscard]] session fresh();
-  // For one that is fresh() and not needed any more.
-  void done_with(session on) const {
-    if (!options_.keep_connections && on.renew()) on.hand_back();
-  }
+  // prepared branches hold all the others. In the end it is closed, or goes back to the program's pool.
+  [[nodiscard]] std::shared_ptr<session> fresh();
 
-  [[nodiscard]] releases& released() { return released_; }
+  [[nodiscard]] sightings& released() { return released_; }
   // Whether `identity` is of the server that was seen first.
   [[nodiscard]] bool is_same_server(const std::string& identity) const;
   [[nodiscard]] std::size_t lent() const { return sessions_.leased(); }
@@ -77,7 +73,7 @@ class server final : public database {
 
  private:
   [[nodiscard]] std::unique_ptr<sql::connection> connected() const;
-  [[nodiscard]] session open();
+  [[nodiscard]] std::unique_ptr<session> open();
   // The statement that sets up a session. It fails unless the condition holds, because a number is then out
   // of range. The condition must never be NULL.
   [[nodiscard]] std::string setup(const session& on, instant deadline, const std::string& condition = "1",
@@ -85,15 +81,18 @@ class server final : public database {
 
   const sql::connect_function connect_;
   const options options_;
-  releases released_;
+  sightings released_;  // release.h
   sightings seen_;
   mutable std::mutex mutex_;
   std::string first_server_;  // guarded by it
   std::atomic<bool> is_mariadb_{false};
   sql::pool<session> sessions_;
   sql::side_connection beside_{connect_, &is_lost, "DO 0"};
-  record_book records_{*this};
+  record_book records_{*this, options_.retention};
 };
+
+// What a transaction asks of a row (rows.cc). Throws sql::failure.
+[[nodiscard]] bool answer_row(session& on, const std::string& version_column, const row_request& about);
 
 // As new. It is closed if that fails.
 void give_back(server::lease on);

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,6 +34,17 @@ class sightings {
     }
     first_ = std::move(still);
     return seen;
+  }
+
+  // None: it was not in the last list, or is forgotten.
+  [[nodiscard]] std::optional<instant> first(const preparation& which) {
+    const std::lock_guard lock(mutex_);
+    const auto known = first_.find(which.name());
+    return known == first_.end() ? std::nullopt : std::optional(known->second);
+  }
+  void forget(const preparation& which) {
+    const std::lock_guard lock(mutex_);
+    first_.erase(which.name());
   }
 
  private:

@@ -8,7 +8,6 @@
 #include "participant-sdk/mysql/errors.h"
 #include "participant-sdk/mysql/names.h"
 #include "participant-sdk/mysql/records.h"
-#include "participant-sdk/mysql/rows.h"
 #include "participant-sdk/sql/cells.h"
 
 namespace vow::mysql {
@@ -207,10 +206,10 @@ ballot xa_branch::find_out_whether_prepared(const sql::problem& said) {
   lease_.reset();
   state_ = state::doubtful;
   try {
-    session another = from_.fresh();
-    const bool has_ended = take_lock(another, lock_name(is_), from_.how().release_wait);
-    if (has_ended && another.server().identity == server_.identity) {
-      if (is_listed(another, is_)) {
+    const auto another = from_.fresh();
+    const bool has_ended = take_lock(*another, lock_name(is_), from_.how().release_wait);
+    if (has_ended && another->server().identity == server_.identity) {
+      if (is_listed(*another, is_)) {
         state_ = state::detached;
         return ballot::prepared;
       }

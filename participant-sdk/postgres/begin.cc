@@ -15,13 +15,8 @@ namespace {
 // The names of all preparations of a branch begin with this, and differ in what follows.
 std::string prefix_of(const preparation& as) { return "vow." + as.xid + '.' + as.branch + '.'; }
 
-// FNV-1a. Fixed for ever: processes of all versions must choose the same. Two branches that collide are at worst told
-// to come back later.
-std::int64_t lock_named(const std::string& name) {
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
-  return static_cast<std::int64_t>(hash);
-}
+// Two branches that collide are at worst told to come back later.
+std::int64_t lock_named(const std::string& name) { return static_cast<std::int64_t>(sql::hash_of(name)); }
 
 // A condition on pg_locks.
 std::string is_lock(const std::string& name) {
@@ -48,15 +43,6 @@ std::string guard_sql(const preparation& as) {
       lock_named(prefix), lock_named(as.name()), mark, as.name(), prefix.size(), prefix);
 }
 
-void roll_back(sql::pool<session>::lease& on) {
-  try {
-    on->run("rollback");
-    on.give_back();
-  } catch (const std::exception&) {
-    // It is closed instead.
-  }
-}
-
 }  // namespace
 
 void begin_on(server& in, sql::pool<session>::lease& on, const preparation& as,
@@ -81,6 +67,16 @@ void begin_on(server& in, sql::pool<session>::lease& on, const preparation& as,
         throw failures::not_begun.retryable_if(is_passing(said))(as, said.words);
     }
     in.replace_dead(on);  // it had died while it was idle, and nothing was done on it
+  }
+}
+
+void roll_back(sql::pool<session>::lease& on) noexcept {
+  try {
+    on->end_work();
+    on->renew();
+    on.give_back();
+  } catch (const std::exception&) {
+    // The session is closed instead, and the work is rolled back with it.
   }
 }
 

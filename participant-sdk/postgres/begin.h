@@ -27,6 +27,9 @@ class server;
 void begin_on(server& in, sql::pool<session>::lease& on, const preparation& as,
               std::chrono::milliseconds lock_timeout, bool may_be_repeated);
 
+// Ends the transaction, and gives the session back as new.
+void roll_back(sql::pool<session>::lease& on) noexcept;
+
 // The name of a setting that is gone if the work has ended its transaction by itself.
 inline constexpr const char* mark = "vow.branch";
 

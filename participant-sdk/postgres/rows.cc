@@ -1,9 +1,8 @@
-#include "participant-sdk/postgres/rows.h"
-
+// PostgreSQL's dialect, what a transaction asks of a row, and who has the row if it is not to be had.
 #include <fmt/format.h>
 
+#include "participant-sdk/postgres/server.h"
 #include "participant-sdk/sql/cells.h"
-#include "participant-sdk/sql/rows.h"
 
 namespace vow::postgres {
 namespace {
@@ -22,9 +21,6 @@ std::string literal(const column_value& of) {
   return text + "'";
 }
 
-constexpr sql::row_words words{
-    .quote = '"', .literal = literal, .locking = " for update", .keeping = " for share"};
-
 // A row says by its xmax which transaction has locked it, unless several share it.
 std::string holder_of(server& in, const row_request& about) {
   const std::string asked = fmt::format(
@@ -36,7 +32,7 @@ std::string holder_of(server& in, const row_request& about) {
                           coalesce(nullif(application_name, ''), usename),
                           extract(epoch from clock_timestamp() - xact_start)::int)
               from pg_catalog.pg_stat_activity, by where backend_xid::text = number)))",
-      sql::place_of(about, words));
+      sql::place_of(about, dialect));
   try {
     server::lease on = in.take_spare();
     const sql::answer found = on->run(asked);
@@ -49,9 +45,20 @@ std::string holder_of(server& in, const row_request& about) {
 
 }  // namespace
 
-bool answer_row(server& in, session& on, const row_request& about) {
+const sql::dialect dialect{.now = "(extract(epoch from clock_timestamp()) * 1000)::bigint",
+                           .text = "convert_from(decode('{}', 'hex'), 'UTF8')",
+                           .bytes = "decode('{}', 'hex')",
+                           .text_of = "encode(convert_to({}, 'UTF8'), 'hex')",
+                           .bytes_of = "encode({}, 'hex')",
+                           .unless_there = "on conflict do nothing",
+                           .quote = '"',
+                           .literal = literal,
+                           .locking = " for update",
+                           .keeping = " for share"};
+
+bool server::ask(session& on, const row_request& about) {
   try {
-    const sql::answer found = on.run(sql::statement_for(about, words, in.how().version_column));
+    const sql::answer found = on.run(sql::statement_for(about, dialect, options_.version_column));
     return found.changed > 0 || !found.rows.empty();
   } catch (const sql::failure& why) {
     sql::problem said = why.about();
@@ -59,7 +66,7 @@ bool answer_row(server& in, session& on, const row_request& about) {
         said.sqlstate == "55P03" || said.sqlstate == "57014";  // for so long, or for any statement
     if (!is_held) throw;
     said.sqlstate = "55P03";
-    if (const std::string by = holder_of(in, about); !by.empty())
+    if (const std::string by = holder_of(*this, about); !by.empty())
       said.words = trimmed(said.words) + ", held by " + by;
     throw sql::failure(said);
   }

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "participant-sdk/core/at_exit.h"
 #include "participant-sdk/postgres/begin.h"
 #include "participant-sdk/postgres/check.h"
 #include "participant-sdk/postgres/nonce.h"
@@ -119,22 +120,36 @@ bool server::try_to_end(lease& on, bool commits, const preparation& which, const
   }
 }
 
-std::vector<database::found> server::list_prepared() {
-  return reading("listing what is prepared", [](session& on) {
-    std::vector<found> all;
-    // All ages count up to the same moment: clock_timestamp() would be read anew for each row.
-    for (const auto& row : on.run(R"(
-             select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
-             from pg_catalog.pg_prepared_xacts
-             where database = current_database() and left(gid, 4) = 'vow.' order by prepared)")
-                               .rows) {
-      found one;
-      if (!preparation::parse(sql::text(row[0]), one.which)) continue;
-      one.age = std::chrono::milliseconds(sql::number(row[1]));
-      all.push_back(std::move(one));
+void server::reading(const std::string& doing, const std::function<void(session& on)>& read) {
+  for (lease on = take();; replace_dead(on)) {
+    try {
+      read(*on);
+      return on.give_back();
+    } catch (const std::exception& why) {
+      const sql::problem said = on->problem_of(why);
+      if (!on.is_reused() || !is_lost(said)) throw failures::not_readable(doing, said.words);
     }
-    return all;
-  });
+  }
+}
+
+sql::answer server::read(const std::string& doing, const std::string& query) {
+  sql::answer found;
+  reading(doing, [&](session& on) { found = on.run(query); });
+  return found;
+}
+
+// All ages count up to the same moment: clock_timestamp() would be read anew for each row.
+std::vector<database::found> server::list_prepared() {
+  const sql::answer listed = read("listing what is prepared", R"(
+      select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
+        from pg_catalog.pg_prepared_xacts
+       where database = current_database() and left(gid, 4) = 'vow.' order by prepared)");
+  std::vector<found> all;
+  for (const auto& row : listed.rows) {
+    if (preparation which; preparation::parse(sql::text(row[0]), which))
+      all.push_back({which, std::chrono::milliseconds(sql::number(row[1]))});
+  }
+  return all;
 }
 
 bool server::alone(const std::function<void()>& task) {
@@ -149,33 +164,23 @@ bool server::alone(const std::function<void()>& task) {
     throw failures::not_readable("becoming the only one that recovers", own->problem_of(why).words);
   }
   // Releases the lock explicitly: the server takes a while to notice that a session was closed.
-  struct at_end {
-    session& own;
-    ~at_end() {
-      try {
-        own.run(fmt::format("select pg_advisory_unlock({})", recovery_lock));
-      } catch (const std::exception&) {
-        return;  // it ends with the session
-      }
-      own.hand_back();
+  const sdk::AtExit release([&] {
+    try {
+      own->run(fmt::format("select pg_advisory_unlock({})", recovery_lock));
+      own->hand_back();
+    } catch (const std::exception&) {  // it ends with the session
     }
-  } const gives_up{*own};
+  });
   task();
   return true;
 }
 
 std::vector<std::int64_t> server::waiting(const std::vector<std::int64_t>& sessions,
                                           std::chrono::milliseconds at_least) {
-  std::vector<std::int64_t> all;
-  for (const auto& row :
-       beside_
-           .run(fmt::format("select pid from pg_catalog.pg_stat_activity where wait_event_type = "
-                            "'Lock' and pid in ({}) and query_start < clock_timestamp() - "
-                            "interval '{} ms'",
-                            fmt::join(sessions, ","), at_least.count()))
-           .rows)
-    all.push_back(sql::number(row[0]));
-  return all;
+  return sql::numbers(beside_.run(fmt::format(
+      "select pid from pg_catalog.pg_stat_activity where wait_event_type = 'Lock' and pid in ({}) and "
+      "query_start < clock_timestamp() - interval '{} ms'",
+      fmt::join(sessions, ","), at_least.count())));
 }
 
 void server::interrupt(std::int64_t session) {

@@ -65,22 +65,13 @@ class server final : public database {
   // unless the branch has ended as it should. `home`: where it was prepared, if that is known exactly.
   void end(bool commits, const preparation& which, const identity* home = nullptr);
 
+  // What a transaction asks of a row (rows.cc). Throws sql::failure. If another transaction has held the row for too long,
+  // its words say which, as far as the server tells this role.
+  [[nodiscard]] bool ask(session& on, const row_request& about);
+
   // May run `read` more than once: an idle connection that turns out to be dead is replaced.
-  template <class Read>
-  auto reading(const std::string& doing, Read read) -> decltype(read(std::declval<session&>())) {
-    lease on = take();
-    for (;;) {
-      try {
-        auto result = read(*on);
-        on.give_back();
-        return result;
-      } catch (const std::exception& why) {
-        const sql::problem said = on->problem_of(why);
-        if (!on.is_reused() || !is_lost(said)) throw failures::not_readable(doing, said.words);
-      }
-      replace_dead(on);
-    }
-  }
+  void reading(const std::string& doing, const std::function<void(session& on)>& read);
+  [[nodiscard]] sql::answer read(const std::string& doing, const std::string& query);
 
   static constexpr std::chrono::milliseconds retry_pause{20};
 
@@ -94,7 +85,7 @@ class server final : public database {
   const options options_;
   sql::pool<session> sessions_;
   sql::side_connection beside_{connect_, &is_lost, "set session authorization default; reset role"};
-  record_book records_{*this};
+  record_book records_{*this, options_.retention};
 };
 
 }  // namespace vow::postgres

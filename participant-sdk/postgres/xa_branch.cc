@@ -8,7 +8,6 @@
 
 #include "participant-sdk/postgres/begin.h"
 #include "participant-sdk/postgres/nonce.h"
-#include "participant-sdk/postgres/rows.h"
 #include "participant-sdk/sql/cells.h"
 
 namespace vow::postgres {
@@ -53,7 +52,7 @@ void* xa_branch::handle() {
 
 bool xa_branch::ask(const row_request& about) {
   if (state_ != state::working) throw failures::ended_by_its_work(as_);
-  return answer_row(server_, **lease_, about);
+  return server_.ask(**lease_, about);
 }
 
 void xa_branch::give_back() {
@@ -163,21 +162,22 @@ void xa_branch::resolve_alone(const preparation& recorded_as, const std::string&
 
 // The name is looked up last: if the work is over by then, the name is listed already or never will be.
 std::optional<bool> xa_branch::is_prepared() const {
-  const auto [row, at] = server_.reading("looking for " + as_.name(), [&](session& on) {
-    const std::string asked = fmt::format(
-        "with seen as (select coalesce({0} = 'aborted', false) or not exists (select from "
-        "pg_catalog.pg_stat_activity where pid = {1} and (extract(epoch from backend_start)::text = '{2}' or "
-        "backend_start is null or '{2}' = '')) as is_over) "
-        "select is_over, case when exists (select from pg_catalog.pg_prepared_xacts where gid = '{3}' and "
-        "is_over is not null) then {4} end from seen",
-        status_sql(as_), process_.number, process_.began, as_.name(),
-        may_be_repeated_ ? request_has_its_lock(begun_as_) : "true");
-    return std::pair(on.run(asked).rows.at(0), on.identity());
+  const std::string question = fmt::format(
+      "with seen as (select coalesce({0} = 'aborted', false) or not exists (select from "
+      "pg_catalog.pg_stat_activity where pid = {1} and (extract(epoch from backend_start)::text = '{2}' or "
+      "backend_start is null or '{2}' = '')) as is_over) "
+      "select is_over, case when exists (select from pg_catalog.pg_prepared_xacts where gid = '{3}' and "
+      "is_over is not null) then {4} end from seen",
+      status_sql(as_), process_.number, process_.began, as_.name(),
+      may_be_repeated_ ? request_has_its_lock(begun_as_) : "true");
+  std::optional<bool> is;
+  server_.reading("looking for " + as_.name(), [&](session& on) {
+    // Another server answers, as after a failover. Its numbers belong to other transactions.
+    if (on.identity() != home_) return;
+    const auto row = on.run(question).rows.at(0);
+    if (sql::is_true(row[0]) || sql::is_true(row[1])) is = sql::is_true(row[1]);
   });
-  // Another server answers, as after a failover. Its numbers belong to other transactions.
-  if (at != home_) return std::nullopt;
-  if (sql::is_true(row[1])) return true;
-  return sql::is_true(row[0]) ? std::optional(false) : std::nullopt;
+  return is;
 }
 
 ballot xa_branch::resolve_doubt(const std::string& problem) {
@@ -218,15 +218,8 @@ void xa_branch::rollback() {
   if (state_ == state::ended) return;
   if (state_ == state::working) {
     state_ = state::ended;
-    try {
-      (*lease_)->end_work();
-      (*lease_)->renew();
-      lease_->give_back();
-    } catch (const std::exception&) {
-      // The session is closed, and the work is rolled back with it.
-    }
-    lease_.reset();
-    return;
+    roll_back(*lease_);
+    return lease_.reset();
   }
   if (state_ == state::prepared || is_prepared() == true) server_.end(false, as_, &home_);
   state_ = state::ended;

@@ -20,6 +20,13 @@ namespace vow::sql {
   return cell == "t" || cell == "1";
 }
 
+// The first column.
+[[nodiscard]] inline std::vector<std::int64_t> numbers(const answer& of) {
+  std::vector<std::int64_t> all;
+  for (const auto& row : of.rows) all.push_back(number(row.at(0)));
+  return all;
+}
+
 // Two digits for each byte.
 [[nodiscard]] inline std::string in_hex(std::string_view bytes) {
   constexpr std::string_view digits = "0123456789abcdef";
@@ -29,6 +36,13 @@ namespace vow::sql {
     text += digits[static_cast<unsigned char>(c) & 15];
   }
   return text;
+}
+
+// FNV-1a. Fixed for ever: processes of all versions must come to the same. `before`: that of what precedes.
+[[nodiscard]] inline std::uint64_t hash_of(std::string_view bytes,
+                                           std::uint64_t before = 0xcbf29ce484222325) {
+  for (const char c : bytes) before = (before ^ static_cast<unsigned char>(c)) * 0x100000001b3;
+  return before;
 }
 
 // A name, or a text, as it stands in SQL: each quote in it is doubled.

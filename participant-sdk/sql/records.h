@@ -1,13 +1,14 @@
-// The table vow_branch (vow/record.h) on servers, which differ in some words of their SQL.
+// The table vow_branch (vow/record.h), as far as it is the same in all databases.
 #pragma once
 
 #include <chrono>
 #include <functional>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
+
+#include "participant-sdk/sql/dialect.h"
 
 #include "vow/record.h"
 #include "vow/sql.h"
@@ -17,23 +18,10 @@ namespace vow::sql {
 // Throws misuse if the name would have to be quoted: none that a transaction gives has to.
 void must_be_sound(const preparation& which);
 
-struct dialect {
-  std::string_view now;  // milliseconds since 1970, by the server's clock and in any time zone
-  // A literal of what these hexadecimal digits say.
-  std::string (*bytes)(const std::string& digits);
-  std::string (*text)(const std::string& digits);
-  // A column as hexadecimal digits.
-  std::string (*bytes_of)(std::string_view column);
-  std::string (*text_of)(std::string_view column);
-  std::string_view from_no_table;  // stands between values and WHERE
-  // Ends an INSERT that changes nothing if the row is there. The answer to it has no inserted_id if
-  // the row was added.
-  std::string (*unless_there)(const std::string& table);
-};
-
 // Runs a statement. What it throws passes through.
 using run_function = std::function<answer(const std::string& sql)>;
 
+// On a server.
 class record_rows final : public record::rows {
  public:
   using ask_function = std::function<bool(const row_request& about)>;
@@ -53,19 +41,36 @@ class record_rows final : public record::rows {
   const ask_function ask_;
 };
 
-[[nodiscard]] std::vector<record::book::listed> list_records(bool have_ended, std::size_t at_most,
-                                                             const run_function& run, const dialect& in);
-[[nodiscard]] bool has_committed_record(const run_function& run, const std::string& xid);
+// As record::book::list(), of the rows for which `condition` holds.
+[[nodiscard]] std::vector<record::book::listed> list_records(const run_function& run, const dialect& in,
+                                                             std::string_view condition, bool have_ended,
+                                                             std::size_t at_most);
 
-// For record::book::old_sagas() and sagas_have_ended().
-[[nodiscard]] std::vector<std::string> old_sagas(const std::string& after, std::size_t at_most,
-                                                 const run_function& run, const dialect& in,
-                                                 std::chrono::milliseconds retention);
-void sagas_have_ended(const std::vector<std::string>& xids, const run_function& run, const dialect& in);
+class book : public record::book {
+ public:
+  book(const dialect& in, std::chrono::milliseconds retention) : dialect_(in), retention_(retention) {}
 
-// Removes rows that ended longer ago than `retention`, 10,000 at most. It finds them without locks, and then
-// removes them by key. If it searched and removed at once, along the index of states, it would meet transactions
-// that change a row's state, and each could wait for the other.
-void clean_records(const run_function& run, const dialect& in, std::chrono::milliseconds retention);
+  [[nodiscard]] std::vector<listed> list(bool have_ended, std::size_t at_most) final;
+  [[nodiscard]] bool says_committed(const std::string& xid) final;
+  [[nodiscard]] std::vector<std::string> old_sagas(const std::string& after, std::size_t at_most) final;
+  void sagas_have_ended(const std::vector<std::string>& xids) final;
+  // 10,000 rows at most. It finds them without locks, and then removes them by key. If it searched and removed at once, along
+  // the index of states, it would meet transactions that change a row's state, and each could wait for the other.
+  void clean() override;
+
+ protected:
+  // Calls `use` outside of any transaction, perhaps more than once. If there is no table, nothing is done, and nothing thrown.
+  using table_use = std::function<void(const run_function& run)>;
+  virtual void with_table(const std::string& doing, const table_use& use) = 0;
+
+ private:
+  // Before this moment, rows have been kept for long enough. A number, since a clock in a condition would keep a server
+  // from using the index.
+  [[nodiscard]] std::int64_t retained_since(const run_function& run) const;
+  [[nodiscard]] std::string literal(std::string_view text) const;
+
+  const dialect& dialect_;
+  const std::chrono::milliseconds retention_;
+};
 
 }  // namespace vow::sql

@@ -147,6 +147,16 @@ std::string statement::bytes(const void* data, int at) const {
   return {static_cast<const char*>(data), static_cast<std::size_t>(api->column_bytes(is_, at))};
 }
 
+sql::answer answer_to(sqlite3* database, const std::string& sql) {
+  sql::answer all;
+  for (statement asked(database, sql); asked.step();) {
+    auto& cells = all.rows.emplace_back();
+    for (int i = 0; i < asked.columns(); ++i)
+      cells.push_back(asked.is_null(i) ? std::nullopt : std::optional(asked.text(i)));
+  }
+  return all;
+}
+
 void execute(sqlite3* database, const std::string& sql) {
   const int result = api->exec(database, sql.c_str(), nullptr, nullptr, nullptr);
   if (result != SQLITE_OK) throw engine_error(database, result);

@@ -83,6 +83,7 @@ class statement {
   [[nodiscard]] int try_run();
   void reset();
 
+  [[nodiscard]] int columns() const { return api->column_count(is_); }
   [[nodiscard]] std::int64_t integer(int at) const;
   [[nodiscard]] bool is_null(int at) const;
   [[nodiscard]] std::string text(int at) const;
@@ -99,6 +100,8 @@ class statement {
 };
 
 void execute(sqlite3* database, const std::string& sql);
+// Of one statement.
+[[nodiscard]] sql::answer answer_to(sqlite3* database, const std::string& sql);
 
 // `on` is a sqlite3* or an engine.
 [[nodiscard]] std::int64_t integer_of(auto& on, std::string_view query) {

@@ -22,6 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "participant-sdk/core/at_exit.h"
 #include "participant-sdk/sqlite/api.h"
 #include "participant-sdk/sqlite/line.h"
 #include "participant-sdk/sqlite/tables.h"
@@ -68,11 +69,8 @@ class database {
   // Runs `work` as work of the adapter, which may do everything.
   template <class Work>
   auto as_vow(Work&& work) {
-    struct restore {
-      std::atomic<std::thread::id>& flag;
-      const std::thread::id before;
-      ~restore() { flag = before; }
-    } const back{as_vow_, as_vow_.exchange(std::this_thread::get_id())};
+    const std::thread::id before = as_vow_.exchange(std::this_thread::get_id());
+    const sdk::AtExit restore([&] { as_vow_ = before; });
     return work();
   }
   // Permits the program's statements from now on, for that transaction. The keys that they touch are noted in
@@ -86,6 +84,9 @@ class database {
     if (noting != nullptr) branch_of_ = xid;
   }
 
+  // What a transaction asks of a row (rows.cc). No other writer is let in, so the row is locked already. Throws sql::failure
+  // if the request is at fault, and engine_error otherwise.
+  [[nodiscard]] bool ask(const row_request& about) const;
   // Throws if the program has replaced a hook: then its changes may not all have been noted.
   void check_hooks(const std::string& xid);
 

@@ -53,7 +53,7 @@ class quiet {
   const bool foreign_keys_;
 };
 
-void put_in_place(database& in, engine& on, const records::found_row& is) {
+void put_in_place(database& in, engine& on, const record::row& is) {
   const kept_rows kept = kept_rows::decode(is.payload);
   const std::string changed = keeping::changed_since(on, in.known(), kept);
   if (!changed.empty()) throw failures::changed_behind(is.which, in.path(), changed);
@@ -82,12 +82,12 @@ bool try_to_commit(database& in, engine& on, const preparation& which, bool is_q
   transaction all(on);
   const auto found = records::exist(on) ? records::find(on, which) : std::nullopt;
   if (!found) throw failures::not_on_record(which, in.path());
-  if (found->which != which || found->is == record::state::cancelled)
-    throw failures::cannot_commit(which, in.path(), found->which.name(), record::name(found->is));
-  if (found->is == record::state::committed) return true;
+  if (found->which != which || found->state == record::state::cancelled)
+    throw failures::cannot_commit(which, in.path(), found->which.name(), record::name(found->state));
+  if (found->state == record::state::committed) return true;
   in.known().refresh(on);
   if (in.known().has_rules() && !is_quiet) return false;
-  records::finish(on, which, record::state::committed);
+  records::change(on, which, record::state::committed);
   put_in_place(in, on, *found);
   all.commit();
   return true;
@@ -130,22 +130,25 @@ void rollback_prepared(database& in, const preparation& which) {
     transaction all(on);
     records::make(on);
     const auto found = records::find(on, which);
-    if (found && (found->which != which || found->is == record::state::cancelled)) return;
-    if (found && found->is == record::state::committed) throw failures::cannot_roll_back(which);
+    if (found && (found->which != which || found->state == record::state::cancelled)) return;
+    if (found && found->state == record::state::committed) throw failures::cannot_roll_back(which);
     if (found) {
-      records::finish(on, which, record::state::cancelled);
-    } else if (!records::is_past_deadline(on, which.xid)) {
-      records::add(on, which, record::state::cancelled, {});
+      records::change(on, which, record::state::cancelled);
+    } else {
+      (void)records::add(
+          on, {which, record::kind::xa, {}, record::state::cancelled, {}});  // unless it is too late
     }
     all.commit();
   });
 }
 
-std::vector<records::found_row> list_prepared(database& in) {
-  std::vector<records::found_row> all;
+std::vector<vow::database::found> list_prepared(database& in) {
+  std::vector<vow::database::found> all;
   between_branches(in, "what is prepared could not be listed", {}, [&](engine& on) {
     if (!records::exist(on)) return;
-    if (auto holder = records::holder(on)) all.push_back(*std::move(holder));
+    const auto run = [&](const std::string& sql) { return answer_to(on, sql); };
+    for (const auto& each : sql::list_records(run, dialect, "kind = 'xa'", false, 1))
+      all.push_back({each.which, each.age});
   });
   return all;
 }

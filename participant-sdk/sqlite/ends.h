@@ -41,7 +41,7 @@ void commit_prepared(database& in, const preparation& which);
 // Likewise. If the branch has not begun its work, leaves a row so that it never will.
 void rollback_prepared(database& in, const preparation& which);
 // What is prepared: one branch, or none.
-[[nodiscard]] std::vector<records::found_row> list_prepared(database& in);
+[[nodiscard]] std::vector<vow::database::found> list_prepared(database& in);
 // Locks a file beside the database, instead of using a row in it. A row would need the database's one writer
 // for as long as the task lasts, and would have to be cleaned up after a crash. The lock on a file ends with
 // its process. Returns false if another process has it.

@@ -25,7 +25,7 @@ void put(engine& database, const table& on) {
       "SELECT name FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 AND name LIKE "
       "'vow\\_guard\\_%' ESCAPE '\\'");
   std::vector<std::string> old;
-  asked.bind(1, std::string_view(on.name));
+  asked.bind(1, on.name);
   while (asked.step()) old.push_back(asked.text(0));
   asked.reset();
   for (const std::string& name : old) execute(database, "DROP TRIGGER main." + in_quotes(name));

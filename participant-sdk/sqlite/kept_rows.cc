@@ -75,17 +75,14 @@ std::vector<row> rows_of(engine& database, const table& of, const Keys& keys) {
   return found;
 }
 
-// FNV-1a: it guards against accidents, not against people who know it.
+// It guards against accidents, not against people who know it.
 std::uint64_t digest(engine& database, const tables& now, const std::vector<kept_rows::of_table>& of) {
-  std::uint64_t is = 14695981039346656037u;
-  const auto add = [&](std::string_view text) {
-    for (const char c : text) is = (is ^ static_cast<unsigned char>(c)) * 1099511628211u;
-  };
+  std::uint64_t is = sql::hash_of({});
   for (const kept_rows::of_table& each : of) {
-    add(each.name);
+    is = sql::hash_of(each.name, is);
     const table* found = now.find(each.name);
     if (found == nullptr) continue;
-    for (const row& was : rows_of(database, *found, each.keys)) add(encoded(was));
+    for (const row& was : rows_of(database, *found, each.keys)) is = sql::hash_of(encoded(was), is);
   }
   return is;
 }
@@ -110,7 +107,7 @@ void set_sequences(engine& database, const sequences& to) {
   execute(database, "DELETE FROM main.sqlite_sequence");
   statement insert(database, "INSERT INTO main.sqlite_sequence(rowid, name, seq) VALUES (?1, ?2, ?3)");
   for (const auto& [name, is] : to) {
-    insert.bind(1, is.rowid).bind(2, std::string_view(name)).bind(3, is.last).run();
+    insert.bind(1, is.rowid).bind(2, name).bind(3, is.last).run();
   }
 }
 

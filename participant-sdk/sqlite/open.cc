@@ -22,12 +22,7 @@ class participant final : public vow::database {
   }
   void commit_prepared(const preparation& which) override { sqlite::commit_prepared(database_, which); }
   void rollback_prepared(const preparation& which) override { sqlite::rollback_prepared(database_, which); }
-  std::vector<found> list_prepared() override {
-    std::vector<found> all;
-    for (const records::found_row& each : sqlite::list_prepared(database_))
-      all.push_back({each.which, each.age});
-    return all;
-  }
+  std::vector<found> list_prepared() override { return sqlite::list_prepared(database_); }
   bool alone(const std::function<void()>& task) override { return sqlite::alone(database_, task); }
   record::book* records() override { return &records_; }
   std::string make_fence_table() override {

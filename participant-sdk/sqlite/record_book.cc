@@ -10,55 +10,38 @@
 #include "vow/action.h"
 
 namespace vow::sqlite {
-
-bool record_rows::add(const record::row& one) {
-  const bool is_attempt = one.kind == record::kind::tcc && one.state == record::state::prepared;
-  if (is_attempt && is_held_) throw failures::own_branch_in_the_way(one.which, in_.path());
-  return in_.as_vow([&] {
-    statement put(on_,
-                  "INSERT OR IGNORE INTO main.vow_branch(xid, branch, nonce, kind, action, state, payload, "
-                  "created_at, deadline) SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, " +
-                      std::string(records::now) + ", ?8 WHERE ?9 OR " + std::string(records::now) + " < ?8");
-    put.bind(1, std::string_view(one.which.xid)).bind(2, std::string_view(one.which.branch));
-    put.bind(3, static_cast<std::int64_t>(one.which.nonce)).bind(4, record::name(one.kind));
-    put.bind(5, std::string_view(one.action)).bind(6, record::name(one.state)).bind_blob(7, one.payload);
-    put.bind(8, record::deadline_ms_of(one.which)).bind(9, std::int64_t{one.although_late});
-    put.run();
-    return api->changes(on_) > 0;
-  });
-}
-
-std::optional<record::row> record_rows::find(const preparation& which) {
-  const auto found = in_.as_vow([&]() -> std::optional<record::row> {
-    statement asked(on_,
-                    "SELECT nonce, kind, action, state, payload FROM main.vow_branch WHERE xid = ?1 AND "
-                    "branch = ?2");
-    asked.bind(1, std::string_view(which.xid)).bind(2, std::string_view(which.branch));
-    if (!asked.step()) return std::nullopt;
-    return record::row{{which.xid, which.branch, static_cast<std::uint64_t>(asked.integer(0))},
-                       asked.text(1) == "tcc" ? record::kind::tcc : record::kind::hooks,
-                       asked.text(2),
-                       record::state_of(asked.text(3)).value_or(record::state::cancelled),
-                       asked.blob(4)};
-  });
-  const bool is_to_end = found && found->kind == record::kind::tcc && found->state == record::state::prepared;
-  if (is_to_end && is_held_)
-    throw failures::busy(which, in_.path(), "it is held by a branch of the same transaction");
-  return found;
-}
-
-void record_rows::change(const preparation& which, record::state to, std::string_view payload) {
-  in_.as_vow([&] {
-    statement put(on_, "UPDATE main.vow_branch SET state = ?1, payload = ?2, created_at = " +
-                           std::string(records::now) + " WHERE xid = ?3 AND branch = ?4");
-    put.bind(1, record::name(to)).bind(3, std::string_view(which.xid));
-    put.bind(4, std::string_view(which.branch));
-    if (!payload.empty()) put.bind_blob(2, payload);
-    put.run();
-  });
-}
-
 namespace {
+
+class record_rows final : public record::rows {
+ public:
+  // `is_held`: whether a branch of the same transaction holds the database.
+  record_rows(database& in, engine& on, bool is_held) : in_(in), on_(on), is_held_(is_held) {}
+
+  bool add(const record::row& one) override {
+    if (would_work(one)) throw failures::own_branch_in_the_way(one.which, in_.path());
+    return in_.as_vow([&] { return records::add(on_, one); });
+  }
+  std::optional<record::row> find(const preparation& which) override {
+    const auto found = in_.as_vow([&] { return records::find(on_, which); });
+    if (found && would_work(*found))
+      throw failures::busy(which, in_.path(), "it is held by a branch of the same transaction");
+    return found;
+  }
+  void change(const preparation& which, record::state to, std::string_view payload) override {
+    in_.as_vow([&] { records::change(on_, which, to, payload); });
+  }
+  bool ask(const row_request& about) override { return in_.ask(about); }
+
+ private:
+  // A function of the program would run beside that branch.
+  [[nodiscard]] bool would_work(const record::row& one) const {
+    return is_held_ && one.kind == record::kind::tcc && one.state == record::state::prepared;
+  }
+
+  database& in_;
+  engine& on_;
+  const bool is_held_;
+};
 
 constexpr const char* not_used = "the table vow_branch could not be used";
 
@@ -75,20 +58,6 @@ void run(const database& in, const record::book::transaction& work, sqlite3* on,
     if (in.refusal().empty()) throw;
     throw failures::not_permitted(as, in.path(), in.refusal());
   }
-}
-
-void commit(database& in, const writing& all, const preparation& as) {
-  in.as_vow([&] {
-    sqlite3* const on = all.connection();
-    reset_statements(on);
-    all.check_still_whole(as.xid);
-    const int result = api->exec(on, "COMMIT", nullptr, nullptr, nullptr);
-    if (result == SQLITE_OK) return;
-    const engine_error why(on, result);
-    const bool is_still_open = api->get_autocommit(on) == 0;
-    if (is_still_open) throw why;
-    throw failures::local_commit_in_doubt(as, in.path() + ": " + why.what());
-  });
 }
 
 }  // namespace
@@ -117,53 +86,18 @@ void record_book::transact(const preparation& as, const transaction& work) {
     const writing all(in_, database::clock::time_point::max(), as.xid, look, nullptr);
     record_rows table(in_, all.on(), is_held);
     run(in_, work, all.connection(), table, as);
-    commit(in_, all, as);
+    in_.as_vow([&] {
+      all.finish_work(as.xid);
+      if (const auto doubt = all.commit()) throw failures::local_commit_in_doubt(as, *doubt);
+    });
   } catch (const engine_error& why) {
     throw failures::action_not_done(as, in_.path(), why.what());
   }
 }
 
-std::vector<record::book::listed> record_book::list(bool have_ended, std::size_t at_most) {
-  std::vector<listed> all;
-  between_branches(in_, not_used, {},
-                   [&](engine& on) { all = records::list(on, have_ended, at_most, false); });
-  return all;
-}
-
-bool record_book::says_committed(const std::string& xid) {
-  bool is_there = false;
+void record_book::with_table(const std::string&, const table_use& use) {
   between_branches(in_, not_used, {}, [&](engine& on) {
-    if (!records::exist(on)) return;
-    statement asked(on, "SELECT 1 FROM main.vow_branch WHERE xid = ?1 AND state = 'committed' LIMIT 1");
-    is_there = asked.bind(1, std::string_view(xid)).step();
-  });
-  return is_there;
-}
-
-std::vector<std::string> record_book::old_sagas(const std::string& after, std::size_t at_most) {
-  std::vector<std::string> all;
-  between_branches(in_, not_used, {}, [&](engine& on) {
-    if (!records::exist(on)) return;
-    statement asked(on,
-                    "SELECT DISTINCT xid FROM main.vow_branch WHERE state IN ('committed', 'cancelled') AND "
-                    "created_at < " +
-                        std::string(records::now) +
-                        " - ?1 AND kind = 'step' AND deadline = ?2 AND xid > ?4 ORDER BY xid LIMIT ?3");
-    asked.bind(1, std::int64_t{retention_.count()}).bind(2, record::saga_runs);
-    asked.bind(3, static_cast<std::int64_t>(at_most)).bind(4, std::string_view(after));
-    while (asked.step()) all.push_back(asked.text(0));
-  });
-  return all;
-}
-
-void record_book::sagas_have_ended(const std::vector<std::string>& xids) {
-  between_branches(in_, not_used, {}, [&](engine& on) {
-    for (const std::string& xid : xids) {
-      statement put(on, "UPDATE main.vow_branch SET created_at = " + std::string(records::now) +
-                            ", deadline = " + std::string(records::now) +
-                            " WHERE xid = ?1 AND kind = 'step' AND deadline = ?2");
-      put.bind(1, std::string_view(xid)).bind(2, record::saga_runs).run();
-    }
+    if (records::exist(on)) use([&](const std::string& sql) { return answer_to(on, sql); });
   });
 }
 

@@ -1,11 +1,25 @@
 #include "participant-sdk/sqlite/records.h"
 
-#include <algorithm>
-#include <cstdint>
+#include <fmt/format.h>
 
-namespace vow::sqlite {
+namespace vow::sqlite::records {
+namespace {
 
-namespace records {
+std::optional<record::row> row_in(statement& asked) {
+  if (!asked.step()) return {};
+  return record::row{{asked.text(0), asked.text(1), static_cast<std::uint64_t>(asked.integer(2))},
+                     record::kind_of(asked.text(3)),
+                     asked.text(4),
+                     record::state_of(asked.text(5)),
+                     asked.blob(6)};
+}
+
+std::string select_where(std::string_view condition) {
+  return fmt::format("SELECT xid, branch, nonce, kind, action, state, payload FROM main.vow_branch WHERE {}",
+                     condition);
+}
+
+}  // namespace
 
 bool exist(engine& database) {
   return integer_of(database,
@@ -24,86 +38,60 @@ void make(engine& database) {
           "CREATE INDEX main.vow_branch_state ON vow_branch(state, created_at)");
 }
 
-static std::optional<found_row> find_where(engine& database, const std::string& condition,
-                                           const preparation* which) {
-  statement asked(database, "SELECT xid, branch, nonce, state, payload, " + std::string(now) +
-                                " - created_at FROM main.vow_branch WHERE " + condition);
-  if (which != nullptr) asked.bind(1, std::string_view(which->xid)).bind(2, std::string_view(which->branch));
-  if (!asked.step()) return {};
-  return found_row{{asked.text(0), asked.text(1), static_cast<std::uint64_t>(asked.integer(2))},
-                   record::state_of(asked.text(3)).value_or(record::state::cancelled),
-                   asked.blob(4),
-                   std::chrono::milliseconds(std::max<std::int64_t>(0, asked.integer(5)))};
+std::optional<record::row> find(engine& database, const preparation& which) {
+  statement asked(database, select_where("xid = ?1 AND branch = ?2"));
+  return row_in(asked.bind(1, which.xid).bind(2, which.branch));
 }
 
-std::optional<found_row> find(engine& database, const preparation& which) {
-  return find_where(database, "xid = ?1 AND branch = ?2", &which);
-}
-std::optional<found_row> holder(engine& database) {
-  return find_where(database, "state = 'prepared' AND kind = 'xa'", nullptr);
+std::optional<record::row> holder(engine& database) {
+  statement asked(database, select_where("state = 'prepared' AND kind = 'xa'"));
+  return row_in(asked);
 }
 
 std::string says_who_holds(const preparation& holder) {
   return holder.name() + ", which is prepared and waits for the outcome of its transaction";
 }
 
-void add(engine& database, const preparation& which, record::state as, const std::string& payload) {
-  statement put(database,
-                "INSERT INTO main.vow_branch(xid, branch, nonce, kind, action, state, payload, created_at, "
-                "deadline) VALUES (?1, ?2, ?3, 'xa', '', ?4, ?5, " +
-                    std::string(now) + ", ?6)");
-  put.bind(1, std::string_view(which.xid)).bind(2, std::string_view(which.branch));
-  put.bind(3, static_cast<std::int64_t>(which.nonce)).bind(4, record::name(as));
-  put.bind(6, record::deadline_ms_of(which.xid));
-  if (as == record::state::prepared) put.bind_blob(5, payload);
-  put.run();
+bool add(engine& database, const record::row& one) {
+  statement put(
+      database,
+      fmt::format("INSERT OR IGNORE INTO main.vow_branch(xid, branch, nonce, kind, action, state, payload, "
+                  "created_at, deadline) SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, {0}, ?8 WHERE ?9 OR {0} < ?8",
+                  dialect.now));
+  put.bind(1, one.which.xid).bind(2, one.which.branch).bind(3, static_cast<std::int64_t>(one.which.nonce));
+  put.bind(4, name(one.kind)).bind(5, one.action).bind(6, name(one.state));
+  if (!one.payload.empty()) put.bind_blob(7, one.payload);
+  put.bind(8, record::deadline_ms_of(one.which)).bind(9, std::int64_t{one.although_late}).run();
+  return api->changes(database) > 0;
 }
 
-void finish(engine& database, const preparation& which, record::state as) {
-  statement(database, "UPDATE main.vow_branch SET state = ?1, payload = NULL, created_at = " +
-                          std::string(now) + " WHERE xid = ?2 AND branch = ?3")
-      .bind(1, record::name(as))
-      .bind(2, std::string_view(which.xid))
-      .bind(3, std::string_view(which.branch))
-      .run();
+void change(engine& database, const preparation& which, record::state to, std::string_view payload) {
+  statement put(database, fmt::format("UPDATE main.vow_branch SET state = ?1, payload = ?2, created_at = {} "
+                                      "WHERE xid = ?3 AND branch = ?4",
+                                      dialect.now));
+  if (!payload.empty()) put.bind_blob(2, payload);
+  put.bind(1, name(to)).bind(3, which.xid).bind(4, which.branch).run();
 }
 
 bool is_past_deadline(engine& database, const std::string& xid) {
-  statement asked(database, "SELECT " + std::string(now) + " >= ?1");
-  asked.bind(1, record::deadline_ms_of(xid));
-  return asked.step() && asked.integer(0) != 0;
+  return integer_of(database, fmt::format("SELECT {}", dialect.now)) >= record::deadline_ms_of(xid);
 }
 
-std::vector<record::book::listed> list(engine& database, bool have_ended, std::size_t at_most, bool with_xa) {
-  std::vector<record::book::listed> all;
-  if (!exist(database)) return all;
-  statement asked(
-      database,
-      "SELECT xid, branch, nonce, kind, state, max(0, " + std::string(now) +
-          " - created_at) FROM main.vow_branch WHERE (kind <> 'xa' OR ?2) AND kind <> 'step' AND state IN " +
-          (have_ended ? "('committed', 'cancelled') ORDER BY created_at DESC LIMIT ?1"
-                      : "('attempting', 'prepared') ORDER BY created_at LIMIT ?1"));
-  asked.bind(1, static_cast<std::int64_t>(at_most)).bind(2, std::int64_t{with_xa});
-  while (asked.step()) {
-    all.push_back({{asked.text(0), asked.text(1), static_cast<std::uint64_t>(asked.integer(2))},
-                   asked.text(3),
-                   record::state_of(asked.text(4)).value_or(record::state::cancelled),
-                   std::chrono::milliseconds(asked.integer(5))});
-  }
-  return all;
+std::vector<record::book::listed> list(engine& database, bool have_ended, std::size_t at_most) {
+  if (!exist(database)) return {};
+  const auto run = [&](const std::string& sql) { return answer_to(database, sql); };
+  return sql::list_records(run, dialect, "kind <> 'step'", have_ended, at_most);
 }
 
 int clean(engine& database, std::chrono::milliseconds retention) {
-  statement(database,
-            "DELETE FROM main.vow_branch WHERE rowid IN (SELECT rowid FROM main.vow_branch WHERE state IN "
-            "('committed', 'cancelled') AND created_at < " +
-                std::string(now) + " - ?1 AND deadline < " + std::string(now) + " - ?1 LIMIT " +
-                std::to_string(clean_max) + ")")
-      .bind(1, std::int64_t{retention.count()})
-      .run();
+  statement remove(
+      database,
+      fmt::format(
+          "DELETE FROM main.vow_branch WHERE rowid IN (SELECT rowid FROM main.vow_branch WHERE state IN "
+          "('committed', 'cancelled') AND created_at < {0} - ?1 AND deadline < {0} - ?1 LIMIT {1})",
+          dialect.now, clean_max));
+  remove.bind(1, std::int64_t{retention.count()}).run();
   return api->changes(database);
 }
 
-}  // namespace records
-
-}  // namespace vow::sqlite
+}  // namespace vow::sqlite::records

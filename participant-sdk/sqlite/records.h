@@ -21,40 +21,30 @@
 #include <string_view>
 #include <vector>
 
+#include "participant-sdk/sql/records.h"
 #include "participant-sdk/sqlite/api.h"
-
-#include "vow/branch.h"
-#include "vow/record.h"
 
 namespace vow::sqlite {
 
+extern const sql::dialect dialect;
+
 namespace records {
-
-// By the clock of the database's machine, as others that use the file read it.
-inline constexpr std::string_view now = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)";
-
-struct found_row {
-  preparation which;
-  record::state is = record::state::prepared;
-  std::string payload;
-  std::chrono::milliseconds age{0};
-};
 
 [[nodiscard]] bool exist(engine& database);
 // In the open transaction.
 void make(engine& database);
-[[nodiscard]] std::optional<found_row> find(engine& database, const preparation& which);
 // The one that holds the database.
-[[nodiscard]] std::optional<found_row> holder(engine& database);
+[[nodiscard]] std::optional<record::row> holder(engine& database);
 [[nodiscard]] std::string says_who_holds(const preparation& holder);
 
-void add(engine& database, const preparation& which, record::state as, const std::string& payload);
-void finish(engine& database, const preparation& which, record::state as);
+// As those of record::rows.
+[[nodiscard]] bool add(engine& database, const record::row& one);
+[[nodiscard]] std::optional<record::row> find(engine& database, const preparation& which);
+void change(engine& database, const preparation& which, record::state to, std::string_view payload = {});
 [[nodiscard]] bool is_past_deadline(engine& database, const std::string& xid);
 
-// Those that have not ended, the oldest first; or those that have, the latest first.
-[[nodiscard]] std::vector<record::book::listed> list(engine& database, bool have_ended, std::size_t at_most,
-                                                     bool with_xa);
+// As record::book::list(), with those of kind "xa".
+[[nodiscard]] std::vector<record::book::listed> list(engine& database, bool have_ended, std::size_t at_most);
 
 // Removes rows of all kinds that ended longer ago than `retention`. Returns how many: at most clean_max, so
 // that nobody waits long.

@@ -21,7 +21,7 @@ std::vector<reference> references_of(engine& database, const std::string& child)
                   "SELECT f.id, f.\"table\", f.\"from\", coalesce(f.\"to\", (SELECT name FROM "
                   "pragma_table_xinfo(f.\"table\", 'main') WHERE pk = f.seq + 1), '') "
                   "FROM pragma_foreign_key_list(?1, 'main') f ORDER BY f.id, f.seq");
-  asked.bind(1, std::string_view(child));
+  asked.bind(1, child);
   while (asked.step()) {
     reference& is = by_number[asked.integer(0)];
     is.parent = asked.text(1);

@@ -1,32 +1,26 @@
-#include "participant-sdk/sqlite/rows.h"
-
-#include "participant-sdk/sql/rows.h"
-
-#include "vow/sql.h"
+// SQLite's dialect, and what a transaction asks of a row.
+#include "participant-sdk/sqlite/database.h"
+#include "participant-sdk/sqlite/records.h"
 
 namespace vow::sqlite {
-namespace {
 
-// SQLite takes an unknown name in double quotes for a text.
-constexpr sql::row_words row_words{
-    .quote = '`',
-    .literal = [](const column_value& of) { return of.is_number() ? of.text() : in_quotes(of.text(), '\''); },
-    .locking = "",
-    .keeping = ""};
+const sql::dialect dialect{.now = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)",
+                           .text = "CAST(x'{}' AS TEXT)",
+                           .quote = '`',  // SQLite takes an unknown name in double quotes for a text
+                           .literal = [](const column_value& of) {
+                             return of.is_number() ? of.text() : in_quotes(of.text(), '\'');
+                           }};
 
-}  // namespace
-
-bool answer_row(const database& in, sqlite3* on, const row_request& about) {
+bool database::ask(const row_request& about) const {
   try {
-    statement asked(on, sql::statement_for(about, row_words, in.how().version_column));
+    statement asked(connection_, sql::statement_for(about, dialect, how_.version_column));
     const bool is_there = asked.step();
     const bool changes = about.is == row_request::kind::advance || about.is == row_request::kind::fence;
-    return changes ? api->changes(on) > 0 : is_there;
+    return changes ? api->changes(connection_) > 0 : is_there;
   } catch (const engine_error& why) {
-    const int kind = why.code & 0xff;
-    if (kind != SQLITE_ERROR && kind != SQLITE_AUTH) throw;  // the request is right; the file is not
-    const bool is_refused = kind == SQLITE_AUTH && !in.refusal().empty();
-    throw sql::failure({.sqlstate = {}, .words = is_refused ? in.refusal() : why.what()});
+    if (why.code != SQLITE_ERROR && why.code != SQLITE_AUTH) throw;  // the request is right; the file is not
+    const bool is_refused = why.code == SQLITE_AUTH && !refusal_.empty();
+    throw sql::failure({.sqlstate = {}, .words = is_refused ? refusal_ : why.what()});
   }
 }
 

@@ -56,7 +56,7 @@ struct column {
 std::vector<column> columns_of(engine& database, const std::string& name) {
   std::vector<column> all;
   statement asked(database, "SELECT name, type, pk, hidden FROM pragma_table_xinfo(?1, 'main') ORDER BY cid");
-  asked.bind(1, std::string_view(name));
+  asked.bind(1, name);
   while (asked.step()) {
     const auto hidden = asked.integer(3);  // 2: generated when read, 3: when written
     all.push_back(
@@ -107,7 +107,7 @@ void find_primary_key(table& into, const std::vector<column>& all) {
 
 bool refers(engine& database, const std::string& name) {
   statement asked(database, "SELECT count(*) FROM pragma_foreign_key_list(?1, 'main')");
-  asked.bind(1, std::string_view(name));
+  asked.bind(1, name);
   return asked.step() && asked.integer(0) > 0;
 }
 
@@ -115,7 +115,7 @@ std::size_t guards_of(engine& database, const std::string& name) {
   statement asked(database,
                   "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 "
                   "AND name LIKE 'vow\\_guard\\_%' ESCAPE '\\'");
-  asked.bind(1, std::string_view(name));
+  asked.bind(1, name);
   return asked.step() ? static_cast<std::size_t>(asked.integer(0)) : 0;
 }
 

@@ -63,13 +63,22 @@ std::string writing::try_to_begin(clock::time_point until, const look& first) {
 }
 
 // SQLite checks deferred foreign keys at COMMIT, but a branch undoes its work before that when it prepares.
-void writing::check_still_whole(const std::string& xid) const {
+void writing::finish_work(const std::string& xid) const {
+  reset_statements(connection());
   in_.check_hooks(xid);
   if (api->get_autocommit(connection()) != 0) throw failures::rolled_back_by_sqlite(xid, in_.path());
   int violations = 0;
   int highest = 0;
   api->db_status(connection(), SQLITE_DBSTATUS_DEFERRED_FKS, &violations, &highest, 0);
   if (violations != 0) throw failures::dangling_keys(xid, in_.path());
+}
+
+std::optional<std::string> writing::commit() const {
+  const int result = api->exec(connection(), "COMMIT", nullptr, nullptr, nullptr);
+  if (result == SQLITE_OK) return std::nullopt;
+  const engine_error why(connection(), result);
+  if (api->get_autocommit(connection()) == 0) throw why;
+  return in_.path() + ": " + why.what();
 }
 
 void writing::undo() noexcept {

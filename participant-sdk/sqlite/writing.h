@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 
@@ -32,8 +33,10 @@ class writing {
 
   [[nodiscard]] sqlite3* connection() const { return turn_->connection(); }
   [[nodiscard]] engine& on() const { return turn_->on(); }
-  // Throws if the program's statements have left nothing that could be committed.
-  void check_still_whole(const std::string& xid) const;
+  // Ends the program's statements. Throws if they have left nothing that could be committed.
+  void finish_work(const std::string& xid) const;
+  // None: it is committed. Else why that is not known. Throws engine_error if it is certainly not.
+  [[nodiscard]] std::optional<std::string> commit() const;
 
  private:
   // Returns who holds the database; empty if the transaction has begun.

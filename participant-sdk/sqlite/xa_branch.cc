@@ -6,8 +6,6 @@
 #include "participant-sdk/sqlite/failures.h"
 #include "participant-sdk/sqlite/guards.h"
 #include "participant-sdk/sqlite/kept_rows.h"
-#include "participant-sdk/sqlite/record_book.h"
-#include "participant-sdk/sqlite/rows.h"
 
 namespace vow::sqlite {
 
@@ -24,7 +22,7 @@ bool xa_branch::ask(const row_request& about) {
     throw failures::no_fence_table(as_, in_.path());
   }
   is_relied_on_ = is_relied_on_ || about.is != row_request::kind::advance;
-  return answer_row(in_, connection(), about);
+  return in_.ask(about);
 }
 
 std::string xa_branch::look(engine& on) const {
@@ -38,25 +36,22 @@ std::string xa_branch::look(engine& on) const {
 // A branch does its work only once, even if the request for it is repeated.
 void xa_branch::check_record(engine& on) const {
   const auto found = records::find(on, as_);
-  if (found && found->is == record::state::prepared)
+  if (found && found->state == record::state::prepared)
     throw already_prepared(failures::there_already(found->which, in_.path()).about(), found->which);
-  if (found && found->is == record::state::cancelled) throw failures::cancelled_before(as_, in_.path());
+  if (found && found->state == record::state::cancelled) throw failures::cancelled_before(as_, in_.path());
   if (found) throw failures::committed_before(as_);
   if (records::is_past_deadline(on, as_.xid)) throw failures::begun_too_late(as_, "begin");
 }
 
 // Runs `end`, and gives the connection back even if it throws.
 void xa_branch::as_its_end(const std::function<void(engine& on)>& end) {
+  const sdk::AtExit give_up([&] { writing_.reset(); });
   try {
     in_.as_vow([&] { end(writing_->on()); });
-    give_up();
   } catch (const vow::error&) {
-    give_up();
     throw;
   } catch (const std::exception& why) {
-    const std::string said = why.what();
-    give_up();
-    throw failures::not_prepared(as_, in_.path(), said);
+    throw failures::not_prepared(as_, in_.path(), why.what());
   }
 }
 
@@ -73,32 +68,26 @@ void xa_branch::commit_alone(const preparation& recorded_as) {
 }
 
 void xa_branch::commit_here(engine& on, const preparation& recorded_as) {
-  reset_statements(on);
-  writing_->check_still_whole(as_.xid);
+  writing_->finish_work(as_.xid);
   if (touched_.taken().empty()) return;
   records::clean(on, in_.how().retention);
-  if (!record_rows(in_, on, false).add({recorded_as, record::kind::alone, {}, record::state::committed, {}}))
+  if (!records::add(on, {recorded_as, record::kind::alone, {}, record::state::committed, {}}))
     throw failures::committed_too_late(recorded_as, "be committed");
-  const int result = api->exec(on, "COMMIT", nullptr, nullptr, nullptr);
-  if (result == SQLITE_OK) return;
-  const engine_error why(on, result);
-  const bool is_still_open = api->get_autocommit(on) == 0;
-  if (is_still_open) throw why;
-  throw failures::alone_in_doubt(recorded_as, in_.path() + ": " + why.what());
+  if (const auto doubt = writing_->commit()) throw failures::alone_in_doubt(recorded_as, *doubt);
 }
 
 // A branch that touched nothing has nothing to put in place later, so it votes read-only and is over. Others can then
 // write what it has read, unless it has asked for a lock: then it is prepared like any other, and holds the database.
 ballot xa_branch::keep(engine& on) {
-  reset_statements(on);
-  writing_->check_still_whole(as_.xid);
+  writing_->finish_work(as_.xid);
   kept_rows kept = keeping::take(on, in_.known(), touched_.taken());
   statement(on, "ROLLBACK TO vow_work").run();
   statement(on, "RELEASE vow_work").run();
   keeping::compare_with_before(on, in_.known(), kept);
   if (!is_relied_on_ && kept.tables.empty() && kept.sequences.empty()) return ballot::read_only;
   records::clean(on, in_.how().retention);
-  records::add(on, as_, record::state::prepared, kept.encode());
+  if (!records::add(on, {as_, record::kind::xa, {}, record::state::prepared, kept.encode(), true}))
+    throw std::runtime_error("the table vow_branch has refused its row");
   guards::complete(on, in_.known());
   statement(on, "COMMIT").run();
   in_.waiting().is_held(records::says_who_holds(as_));
@@ -109,9 +98,7 @@ void xa_branch::commit() { commit_prepared(in_, as_); }
 
 void xa_branch::rollback() {
   if (is_prepared_) rollback_prepared(in_, as_);
-  give_up();
+  writing_.reset();
 }
-
-void xa_branch::give_up() noexcept { writing_.reset(); }
 
 }  // namespace vow::sqlite

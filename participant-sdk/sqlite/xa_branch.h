@@ -49,7 +49,6 @@ class xa_branch final : public vow::branch {
   void as_its_end(const std::function<void(engine& on)>& end);
   ballot keep(engine& on);
   void commit_here(engine& on, const preparation& recorded_as);
-  void give_up() noexcept;
 
   database& in_;
   const preparation as_;

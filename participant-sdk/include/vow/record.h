@@ -11,7 +11,8 @@
 //   nonce         which preparing of it
 //   kind, action  how it is ended, and by whose functions. Kind `alone`: work that is all of its transaction,
 //                 and was committed by itself. The row is the only one who knows. Kind `step`: a step of a saga. It is
-//                 `committed` once it is done, and `cancelled` once it was undone, or was refused and so never will be done
+//                 `committed` once it is done, and `cancelled` once it was undone, or was refused and so never will be done.
+//                 Kind `xa`: a prepared branch in SQLite, which cannot prepare by itself
 //   state         as above
 //   payload       what its functions are given; gone once it has ended. Of a step: its output, or why it was refused
 //   created_at    when the row came into its state: milliseconds since 1970, by the database's clock
@@ -40,11 +41,13 @@
 namespace vow::record {
 
 // The kind and the state of a row; see above.
-enum class kind : std::uint8_t { tcc, hooks, alone, step };
+enum class kind : std::uint8_t { tcc, hooks, alone, step, xa };
 enum class state : std::uint8_t { attempting, prepared, committed, cancelled };
 [[nodiscard]] VOW_EXPORT std::string_view name(kind of);
 [[nodiscard]] VOW_EXPORT std::string_view name(state of);
-[[nodiscard]] VOW_EXPORT std::optional<state> state_of(std::string_view name);
+// An unknown name is taken for `hooks`, and for `cancelled`.
+[[nodiscard]] VOW_EXPORT kind kind_of(std::string_view name);
+[[nodiscard]] VOW_EXPORT state state_of(std::string_view name);
 
 // The row of one branch.
 struct row {

@@ -1,4 +1,4 @@
-#include "participant-sdk/sql/rows.h"
+#include "participant-sdk/sql/dialect.h"
 
 #include <fmt/format.h>
 
@@ -14,7 +14,7 @@ std::string table_of(std::string_view name, char quote) {
   return in_quotes(name.substr(0, dot), quote) + '.' + in_quotes(name.substr(dot + 1), quote);
 }
 
-std::string condition_of(const row_key& key, const row_words& in) {
+std::string condition_of(const row_key& key, const dialect& in) {
   std::string all;
   for (const auto& [column, held] : key)
     all +=
@@ -24,11 +24,15 @@ std::string condition_of(const row_key& key, const row_words& in) {
 
 }  // namespace
 
-std::string place_of(const row_request& about, const row_words& in) {
+std::string with(std::string_view words, std::string_view part) {
+  return fmt::format(fmt::runtime(words), part);
+}
+
+std::string place_of(const row_request& about, const dialect& in) {
   return table_of(about.table, in.quote) + " where " + condition_of(about.key, in);
 }
 
-std::string statement_for(const row_request& about, const row_words& in, const std::string& version_column) {
+std::string statement_for(const row_request& about, const dialect& in, const std::string& version_column) {
   if (about.is == row_request::kind::fence)
     return fmt::format("insert into {} (name, token) values ({}, {}) {}", table_of(about.table, in.quote),
                        in.literal(about.key.at("name")), about.version.text(), in.raising);
