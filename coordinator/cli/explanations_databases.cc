@@ -216,6 +216,10 @@ const Explanation database_entries[] = {
      "The program has set a preupdate hook or a commit hook on the connection that Vow uses.",
      "SQLite has room for one of each, and Vow needs them to know what a branch changes.",
      "Do what needs the hook on another connection. The transaction is rolled back."},
+    {databases, "VOW-5166", "tables without versions",
+     "Some tables of the database have a column for versions, and others do not.",
+     "expect() and advance() compare that column, so they cannot be used on the others. lock() needs none.",
+     "Nothing, unless rows of these tables are to be locked optimistically. Then add the column."},
 };
 
 }  // namespace

@@ -4,22 +4,17 @@
 #include <algorithm>
 #include <array>
 
+#include <fmt/ranges.h>
+
 #include "participant-sdk/core/record_check.h"
+#include "participant-sdk/sql/cells.h"
 
 #include "vow/resource.h"
 
 namespace vow {
 
 std::string_view name(severity of) {
-  switch (of) {
-    case severity::blocks:
-      return "blocks";
-    case severity::warns:
-      return "warns";
-    case severity::tells:
-      return "tells";
-  }
-  return "tells";
+  return std::array{"blocks", "warns", "tells"}.at(static_cast<std::size_t>(of));
 }
 
 std::vector<finding> doctor(resource& of) { return of.database_->examine(); }
@@ -72,6 +67,20 @@ std::vector<finding> check_table(const table_facts& seen, const std::string& cod
         {severity::blocks, code, "who connects may not read and write the table vow_branch",
          "as its owner, run: grant select, insert, update, delete on vow_branch to the one that connects"}};
   return {};
+}
+
+void check_versions(const sql::answer& tables, const std::string& column, std::vector<finding>& into) {
+  std::vector<std::string> without;
+  for (const auto& row : tables.rows) {
+    if (!sql::is_true(row.at(1))) without.push_back(sql::text(row.at(0)));
+  }
+  if (without.empty() || without.size() == tables.rows.size()) return;
+  std::ranges::sort(without);
+  into.push_back(
+      {severity::tells, "VOW-5166",
+       fmt::format("expect() and advance() cannot be used on tables without the column {}: {}", column,
+                   fmt::join(without, ", ")),
+       "where they are needed, run: alter table ... add " + column + " bigint not null default 0"});
 }
 
 }  // namespace sdk

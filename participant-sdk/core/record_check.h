@@ -1,10 +1,11 @@
-// Checks the table vow_branch (record.h) in the same way for all kinds of databases.
+// Checks the table vow_branch (record.h), and the columns for versions, in the same way for all kinds of databases.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "vow/doctor.h"
+#include "vow/sql.h"
 
 namespace vow::sdk {
 
@@ -19,5 +20,9 @@ struct table_facts {
 
 // Empty, or one finding under that code.
 [[nodiscard]] std::vector<finding> check_table(const table_facts& seen, const std::string& code);
+
+// `tables`: a row for each table of the program, with its name and whether it has the column. If none has it, the program
+// uses no versions, and nothing is found.
+void check_versions(const sql::answer& tables, const std::string& column, std::vector<finding>& into);
 
 }  // namespace vow::sdk

@@ -221,6 +221,13 @@ std::vector<finding> check(session& on, const options& with) {
 std::vector<finding> examine(session& on, const options& with) {
   std::vector<finding> found = check(on, with);
   for (finding& each : check_records(on)) found.push_back(std::move(each));
+  const std::string tables =
+      "SELECT table_name, MAX(column_name = {}) FROM information_schema.columns WHERE table_schema = "
+      "DATABASE() AND "
+      "table_name IN (SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND "
+      "table_type = 'BASE TABLE') AND LEFT(table_name, 4) <> 'vow_' GROUP BY table_name";
+  sdk::check_versions(on.run(sql::with(tables, dialect.literal(with.version_column))), with.version_column,
+                      found);
   return found;
 }
 

@@ -233,6 +233,12 @@ std::vector<finding> examine(const sql::connect_function& connect, const options
     on->run("set session authorization default; reset role");
     check_owners(*on, found);
     check_records(*on, found);
+    const std::string tables = R"(
+        select relname, exists (select from pg_catalog.pg_attribute where attrelid = t.oid and attname = {})
+          from pg_catalog.pg_class t where relkind in ('r', 'p') and not relispartition and pg_table_is_visible(t.oid)
+           and relnamespace <> 'pg_catalog'::regnamespace and left(relname, 4) <> 'vow_')";
+    sdk::check_versions(on->run(sql::with(tables, dialect.literal(how.version_column))), how.version_column,
+                        found);
   } catch (const std::exception& why) {
     throw failures::not_readable("examining it", trimmed(why.what()));
   }

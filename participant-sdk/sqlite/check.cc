@@ -104,7 +104,7 @@ void check_file(engine& on, std::vector<finding>& into) {
 
 }  // namespace
 
-std::vector<finding> check(sqlite3* connection) {
+std::vector<finding> check(sqlite3* connection, const std::string& version_column) {
   engine on(connection);
   std::vector<finding> all = check_library();
   check_file(on, all);
@@ -113,11 +113,16 @@ std::vector<finding> check(sqlite3* connection) {
   check_records(on, all);
   const bool is_another = all.size() > before && all.back().how == severity::blocks;
   if (!is_another) check_tables(on, all);
+  const std::string tables =
+      "SELECT t.name, EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name, 'main') WHERE name = {} COLLATE "
+      "NOCASE) FROM pragma_table_list t "
+      "WHERE schema = 'main' AND type = 'table' AND t.name NOT GLOB 'vow_*' AND t.name NOT GLOB 'sqlite_*'";
+  sdk::check_versions(answer_to(on, sql::with(tables, dialect.literal(version_column))), version_column, all);
   return all;
 }
 std::vector<finding> check(database& in) {
   const database::turn turn(in, database::clock::time_point::max(), {});
-  return in.as_vow([&] { return check(turn.connection()); });
+  return in.as_vow([&] { return check(turn.connection(), in.how().version_column); });
 }
 
 }  // namespace vow::sqlite

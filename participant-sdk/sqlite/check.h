@@ -13,7 +13,8 @@ namespace vow::sqlite {
 [[nodiscard]] std::vector<finding> check_library();
 [[nodiscard]] std::vector<finding> check_settings(engine& on);
 
-[[nodiscard]] std::vector<finding> check(sqlite3* connection);
+[[nodiscard]] std::vector<finding> check(sqlite3* connection,
+                                         const std::string& version_column = options().version_column);
 // As above, for a database that this process uses.
 [[nodiscard]] std::vector<finding> check(database& in);
 

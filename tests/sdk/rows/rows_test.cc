@@ -288,5 +288,15 @@ TYPED_TEST(RowsTest, NothingThatIsGivenBecomesSql) {
   EXPECT_EQ(asked("price where 1 = 1 --", tea), "VOW-5028");
 }
 
+TYPED_TEST(RowsTest, TheDoctorNamesTablesWithoutVersionsIfOthersHaveThem) {
+  const auto said = [&] { return to_text(doctor(*this->prices_)); };
+  EXPECT_THAT(said(), ::testing::Not(HasSubstr("VOW-5166")));
+  this->in_.outside("create table shelf (place int)");
+  this->in_.outside("create view all_places as select place from shelf");
+  EXPECT_THAT(said(), HasSubstr("tables without the column version: shelf\n"));
+  this->in_.outside("drop table price");
+  EXPECT_THAT(said(), ::testing::Not(HasSubstr("VOW-5166")));
+}
+
 }  // namespace
 }  // namespace vow::sdk
