@@ -226,6 +226,7 @@ function name_of(shown) {
   if (sub(/^(class|struct|enum class|enum) /, "", shown)) {
     # What follows the name is cut off below.
   } else if (is_function) {
+    sub(/^std::function<[^>]*> /, "", shown)
     sub(/\(.*/, "", shown)
     sub(/.*[ &*]/, "", shown)
   } else {
