@@ -60,10 +60,13 @@ const Explanation branch_entries[] = {
      "Somebody else ended the prepared branch in PostgreSQL, against its transaction's outcome.",
      "Usually COMMIT PREPARED or ROLLBACK PREPARED by hand.",
      "Find out who did. This database now contradicts the others of the transaction, and must be corrected."},
-    {work, "VOW-5223", "another PostgreSQL server",
-     "The transaction is committed, but the prepared branch is gone, and this is not the PostgreSQL server "
-     "that prepared it.",
-     "After a failover or a restore a prepared branch may be lost.",
+    {work, "VOW-5223", "end of a PostgreSQL branch not known",
+     "The transaction is committed, but the prepared branch is gone, and the server cannot say whether it "
+     "was committed.",
+     "This is not the server that prepared it: after a failover or a restore a prepared branch may be lost. "
+     "A branch that was "
+     "committed around a failover, and whose report was lost, looks the same. Or it ended so long ago that "
+     "the server has forgotten it.",
      "Check whether the branch's work is in the database, and add it if it is missing. Then record the "
      "outcome with `vow tx resolve`."},
     {work, "VOW-5224", "PostgreSQL not read",

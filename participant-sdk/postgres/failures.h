@@ -90,11 +90,8 @@ inline constexpr ErrorText<error, 2> ended_otherwise{
     "find out who ended it by hand; this database now differs from the others of the transaction, and must "
     "be mended",
     is_unknown};
-inline constexpr ErrorText<error, 1> other_server{
-    "VOW-5223",
-    "the transaction of {name} is committed, but nothing of that name is prepared, and it was not prepared "
-    "on "
-    "the server that answers now ({})",
+inline constexpr ErrorText<error, 1> end_unknown{
+    "VOW-5223", "the transaction of {name} is committed, but nothing of that name is prepared, and {}",
     "after a failover or a restore a prepared branch may be lost: check whether its work is in the database, "
     "then settle the branch with `vow tx resolve`",
     sdk::is_committed_already};

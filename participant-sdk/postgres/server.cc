@@ -25,15 +25,15 @@ std::string verb(bool commits) { return commits ? "commit prepared" : "rollback 
 // The server has no such name. A branch that a failover has lost is as good as rolled back.
 std::optional<error> problem_if_gone(session& on, bool commits, const preparation& which,
                                      const identity* home) {
-  const bool is_there = home != nullptr ? *home == on.identity() : was_prepared_at(on.identity(), which);
-  if (!is_there)
-    return commits ? std::optional(failures::other_server(which, on.identity().text())) : std::nullopt;
   const auto status = on.run("select " + status_sql(which)).rows.at(0)[0];
-  if (status == (commits ? "aborted" : "committed"))
+  const identity at = on.identity_now();
+  const bool is_there = home != nullptr ? *home == at : was_prepared_at(at, which);
+  if (is_there && status == (commits ? "aborted" : "committed"))
     return failures::ended_otherwise(which, verb(commits), commits ? "rolled back" : "committed");
-  if (!commits || status == "committed") return std::nullopt;
-  return failures::not_ended(which, verb(commits),
-                             "its name is gone, and the server does not say how it has ended");
+  if (!commits || (is_there && status == "committed")) return std::nullopt;
+  return failures::end_unknown(
+      which, is_there ? "the server no longer knows how it has ended"
+                      : "it was not prepared on the server that answers now (" + at.text() + ")");
 }
 
 }  // namespace
@@ -54,7 +54,10 @@ server::server(sql::connect_function connect, options how)
 
 std::unique_ptr<session> server::open() const {
   try {
-    return std::make_unique<session>(connect_(), options_);
+    auto made = std::make_unique<session>(connect_(), options_);
+    // Such a session would outlast the promotion, and give its branches a false timeline.
+    if (made->identity().timeline == 0) throw std::runtime_error("the server is a standby");
+    return made;
   } catch (const std::exception& why) {
     throw failures::not_connected(trimmed(why.what()));
   }

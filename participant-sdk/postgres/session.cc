@@ -30,8 +30,7 @@ constexpr const char* introduction = R"(
     select pg_backend_pid(), (select coalesce(extract(epoch from backend_start)::text, '')
                               from pg_catalog.pg_stat_activity where pid = pg_backend_pid()),
            (select system_identifier from pg_control_system()),
-           case when pg_is_in_recovery() then '0'
-                else left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) end,
+           {},
            (select oid from pg_catalog.pg_database where datname = current_database()),
            current_setting('synchronous_commit'),
            set_config('synchronous_commit', case current_setting('synchronous_commit')
@@ -40,13 +39,16 @@ constexpr const char* introduction = R"(
            current_setting('vow.was'), current_setting('vow.user'), current_setting('vow.role'),
            current_setting('vow.settings'))";
 
+constexpr const char* timeline =
+    "case when pg_is_in_recovery() then '0' else left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) end";
+
 constexpr const char* own_role = "set session authorization default; reset role; ";
 
 }  // namespace
 
 session::session(std::unique_ptr<sql::connection> on, const options& how)
     : connection_(std::move(on)), may_plan_(how.keep_connections && !how.allow_transaction_pooler) {
-  const auto row = run(introduction).rows.at(0);
+  const auto row = run(fmt::format(introduction, timeline)).rows.at(0);
   process_ = {sql::number(row[0]), sql::text(row[1])};
   identity_ = {static_cast<std::uint64_t>(sql::number(row[2])), std::stoull(sql::text(row[3]), nullptr, 16),
                std::stoull(sql::text(row[4]))};
@@ -77,6 +79,11 @@ session::session(std::unique_ptr<sql::connection> on, const options& how)
   at_last_ = (how.session_sql.empty() ? "" : set_before) + to_role;
   if (row[5] != row[6]) at_last_ += "set synchronous_commit = " + sql::text(row[5]);
   if (may_plan_) run(std::string("prepare \"vow.inspect\" as ") + inspection);
+}
+
+identity session::identity_now() {
+  const std::string now = sql::text(run(fmt::format("select {}", timeline)).rows.at(0)[0]);
+  return {identity_.system, std::stoull(now, nullptr, 16), identity_.database};
 }
 
 sql::problem session::problem_of(const std::exception& why) const {

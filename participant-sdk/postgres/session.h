@@ -17,8 +17,8 @@ namespace vow::postgres {
 // Identifies a database. The timeline changes when a standby takes over, whether or not it has all that was
 // promised.
 struct identity {
-  std::uint64_t system = 0;  // drawn by initdb
-  std::uint64_t timeline = 0;
+  std::uint64_t system = 0;    // drawn by initdb
+  std::uint64_t timeline = 0;  // 0: it is a standby
   std::uint64_t database = 0;
 
   bool operator==(const identity&) const = default;
@@ -42,6 +42,8 @@ class session {
 
   [[nodiscard]] const server_process& process() const { return process_; }
   [[nodiscard]] const vow::postgres::identity& identity() const { return identity_; }
+  // Behind a transaction pooler, a connection outlasts a failover.
+  [[nodiscard]] vow::postgres::identity identity_now();
 
   // Throws sql::failure.
   sql::answer run(const std::string& sql) { return connection_->run(sql); }

@@ -172,10 +172,9 @@ std::optional<bool> xa_branch::is_prepared() const {
       may_be_repeated_ ? request_has_its_lock(begun_as_) : "true");
   std::optional<bool> is;
   server_.reading("looking for " + as_.name(), [&](session& on) {
-    // Another server answers, as after a failover. Its numbers belong to other transactions.
-    if (on.identity() != home_) return;
     const auto row = on.run(question).rows.at(0);
-    if (sql::is_true(row[0]) || sql::is_true(row[1])) is = sql::is_true(row[1]);
+    // After a failover, the server that answers has the branch already or never will.
+    if (sql::is_true(row[0]) || sql::is_true(row[1]) || on.identity() != home_) is = sql::is_true(row[1]);
   });
   return is;
 }

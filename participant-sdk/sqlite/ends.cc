@@ -107,7 +107,7 @@ void between_branches(database& in, const std::string& problem, const std::strin
     throw failures::not_now(xid, problem, in.path(), "a branch of this process is at work in it", "");
   } catch (const engine_error& why) {
     throw failures::not_now(
-        xid, in.path(), problem, why.what(),
+        xid, problem, in.path(), why.what(),
         why.is_busy() ? "another program writes to the database; " : "mend what SQLite names; ");
   } catch (const vow::error&) {
     throw;

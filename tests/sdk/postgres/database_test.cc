@@ -73,9 +73,10 @@ TEST_F(NamesOnPostgres, APreparationThatAFailoverLostIsNotCalledCommitted) {
   auto standby = testing::PostgresServer::standby_of(primary);
   const auto lost = prepared_as("lost");
   const auto undone = prepared_as("undone");
-  standby.promote();
   moved.drop_idle();
   now = standby.dsn();
+  EXPECT_EQ(code_of([&] { return moved.take(); }), "VOW-5211") << "it would keep the timeline of a standby";
+  standby.promote();
   EXPECT_EQ(code_of([&] { lost->commit(); }), "VOW-5223");
   server begun_later(connecting_to(now), {});
   EXPECT_EQ(code_of([&] { begun_later.commit_prepared(name_of(lost)); }), "VOW-5223");
