@@ -122,7 +122,7 @@ struct Done {
 struct Preparation {
   /** The branch's name within its transaction. */
   1: string branch (check = "branch"),
-  /** Drawn at random at each preparing of a branch. 0: it is not prepared yet. */
+  /** Another one at each preparing of a branch. 0: it is not prepared yet. */
   2: i64 nonce (max = "1099511627775"),
 }
 

@@ -46,7 +46,7 @@ class BranchName {
   std::uint8_t size_ = 0;
 };
 
-// A random number, drawn for each preparation of a branch, so that a late duplicate of a request has another
+// A number that differs for each preparation of a branch, so that a late duplicate of a request has another
 // one. It has 40 bits and is never 0.
 using Nonce = Number<struct NonceKind>;
 inline constexpr std::uint64_t nonce_max = (1ull << 40) - 1;
