@@ -18,8 +18,8 @@
 
 namespace vow::mysql {
 
-// Returns once InnoDB has let go of `which`. The session `on` must have the lock of that branch. `free` keeps since when the
-// locks of prepared branches are free. It has to forget a branch that a session holds without ever having had its lock.
+// Returns once InnoDB has let go of `which`. The session `on` must have the lock of that branch. `free` records when each
+// branch's lock was first seen free. If another session turns out to hold the branch, the caller removes it from `free`.
 void wait_for_release(session& on, const preparation& which, sightings& free);
 
 }  // namespace vow::mysql

@@ -22,7 +22,8 @@ constexpr std::int64_t recovery_lock = 0x766f772e'72656376;  // "vow.recv"
 
 std::string verb(bool commits) { return commits ? "commit prepared" : "rollback prepared"; }
 
-// The server has no such name. A branch that a failover has lost is as good as rolled back.
+// The server has not found the name. Returns an error unless the branch has already ended as it should. A branch that was
+// lost in a failover counts as rolled back.
 std::optional<error> problem_if_gone(session& on, bool commits, const preparation& which,
                                      const identity* home) {
   const auto status = on.run("select " + status_sql(which)).rows.at(0)[0];

@@ -58,7 +58,8 @@ class xa_branch final : public branch {
   [[nodiscard]] bool finish_work();
   [[nodiscard]] std::optional<std::int64_t> number_if_locked();
   void resolve_alone(const preparation& recorded_as, const std::string& problem);
-  // In doubt: whether it is prepared. None: it is not, but may still come to be. Throws if the server cannot say.
+  // Asks the server whether a branch in doubt is prepared. Returns none while the server may still be preparing it. Throws
+  // if the server does not answer.
   [[nodiscard]] std::optional<bool> is_prepared() const;
   [[nodiscard]] ballot resolve_doubt(const std::string& problem);
   [[noreturn]] void throw_refusal(const sql::problem& why) const;

@@ -35,7 +35,8 @@ class writing {
   [[nodiscard]] engine& on() const { return turn_->on(); }
   // Ends the program's statements. Throws if they have left nothing that could be committed.
   void finish_work(const std::string& xid) const;
-  // None: it is committed. Else why that is not known. Throws engine_error if it is certainly not.
+  // Returns none if the transaction is committed, and SQLite's message if the outcome is unknown. Throws engine_error if it
+  // is certainly not committed.
   [[nodiscard]] std::optional<std::string> commit() const;
 
  private:
