@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "bench/measure.h"
-#include "coordinator/rpc/channel.h"
-#include "coordinator/rpc/client.h"
+#include "coordinator/common/rpc/channel.h"
+#include "coordinator/common/rpc/client.h"
 
 namespace vow::bench {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "bench/options.h"
-#include "coordinator/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/blocking_channel.h"
 
 namespace vow::bench {
 namespace {

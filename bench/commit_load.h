@@ -15,9 +15,9 @@
 
 #include "bench/calls.h"
 #include "bench/measure.h"
-#include "coordinator/rpc/channel.h"
-#include "coordinator/rpc/client.h"
-#include "coordinator/txn/xid.h"
+#include "coordinator/common/rpc/channel.h"
+#include "coordinator/common/rpc/client.h"
+#include "coordinator/common/types/xid.h"
 
 namespace vow::bench {
 

@@ -9,9 +9,9 @@
 #include "bench/crowd.h"
 #include "bench/measure.h"
 #include "bench/options.h"
-#include "coordinator/base/random.h"
-#include "tests/sdk/rows/databases.h"
-#include "tests/support/cell_in_process.h"
+#include "coordinator/common/base/random.h"
+#include "tests/sdk/databases/rows/databases.h"
+#include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::bench {

@@ -15,7 +15,7 @@
 #include "bench/commit_load.h"
 #include "bench/measure.h"
 #include "bench/options.h"
-#include "tests/support/cell_in_process.h"
+#include "tests/support/in_process_cluster.h"
 
 namespace vow::bench {
 namespace {

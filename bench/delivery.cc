@@ -8,7 +8,7 @@
 #include <malloc.h>
 
 #include "bench/options.h"
-#include "tests/dispatch/delivery_words.h"
+#include "tests/service/delivery/test_util.h"
 
 namespace vow::dispatch {
 namespace {

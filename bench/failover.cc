@@ -16,8 +16,8 @@
 #include "bench/measure.h"
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "coordinator/rpc/blocking_channel.h"
-#include "coordinator/rpc/client.h"
+#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/client.h"
 
 namespace vow::bench {
 namespace {

@@ -16,12 +16,12 @@
 #include "bench/commit_load.h"
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "coordinator/base/random.h"
-#include "coordinator/peers/codec.h"
-#include "coordinator/rpc/blocking_channel.h"
-#include "coordinator/rpc/client.h"
-#include "tests/rpc/frames.h"
-#include "tests/rpc/raw_socket.h"
+#include "coordinator/common/base/random.h"
+#include "coordinator/cluster/peers/codec.h"
+#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/client.h"
+#include "tests/common/rpc/frames.h"
+#include "tests/common/rpc/raw_socket.h"
 #include "thrift/gen/peer/Peer.h"
 
 namespace vow::bench {

@@ -16,8 +16,8 @@
 #include "bench/counting_vfs.h"
 #include "bench/measure.h"
 #include "bench/options.h"
-#include "storage/posix_disk.h"
-#include "storage/sqlite_log_store.h"
+#include "storage/disk/posix_disk.h"
+#include "storage/log/sqlite_log_store.h"
 
 namespace vow::bench {
 

@@ -10,8 +10,8 @@
 
 #include "bench/crowd.h"
 #include "bench/options.h"
-#include "tests/sdk/rows/databases.h"
-#include "tests/support/cell_in_process.h"
+#include "tests/sdk/databases/rows/databases.h"
+#include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::bench {

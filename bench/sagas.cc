@@ -16,8 +16,8 @@
 #include "bench/commit_load.h"
 #include "bench/measure.h"
 #include "bench/options.h"
-#include "coordinator/dispatch/node_coordinator.h"
-#include "tests/support/cell_in_process.h"
+#include "coordinator/service/node_coordinator.h"
+#include "tests/support/in_process_cluster.h"
 
 namespace vow::bench {
 namespace {

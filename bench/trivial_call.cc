@@ -21,9 +21,9 @@
 #include "bench/calls.h"
 #include "bench/measure.h"
 #include "bench/options.h"
-#include "coordinator/network/server.h"
-#include "coordinator/rpc/blocking_channel.h"
-#include "coordinator/rpc/handler.h"
+#include "coordinator/common/net/server.h"
+#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/api/thrift/handler.h"
 #include "tests/support/scripted_coordinator.h"
 
 namespace vow::bench {

@@ -1,18 +1,18 @@
 # What every process that takes part in transactions needs. It links no driver: it calls that of the program. Of SQLite it
 # reads the header alone.
 vow_library(sdk
-  SOURCES core/actions.cc core/client.cc core/client_core.cc core/commands.cc core/context.cc core/deadlock_watch.cc core/doctor.cc
-    core/failures.cc core/lease_keeper.cc core/link.cc core/link_reports.cc core/locks.cc core/names.cc core/paths.cc
-    core/record.cc core/recovery.cc core/resource.cc core/rows.cc core/saga_run.cc core/saga_steps.cc core/served_calls.cc core/service.cc core/shared_branches.cc
-    core/shared_work.cc core/side_by_side.cc core/tasks.cc core/transaction.cc core/transaction_end.cc
-    core/waiting.cc sql/records.cc sql/dialect.cc postgres/begin.cc postgres/check.cc 
-    postgres/records.cc postgres/rows.cc postgres/server.cc postgres/session.cc postgres/xa_branch.cc mysql/check.cc
-    mysql/ending.cc mysql/errors.cc mysql/names.cc mysql/records.cc mysql/release.cc mysql/rows.cc mysql/server.cc
-    mysql/session.cc mysql/xa_branch.cc sqlite/api.cc sqlite/check.cc sqlite/database.cc sqlite/encoding.cc
-    sqlite/ends.cc sqlite/guards.cc sqlite/kept_rows.cc sqlite/open.cc
-    sqlite/permissions.cc sqlite/record_book.cc sqlite/records.cc sqlite/references.cc sqlite/rows.cc sqlite/tables.cc
-    sqlite/touched.cc sqlite/writing.cc sqlite/xa_branch.cc
-  DEPENDS rpc_client txn)
+  SOURCES tcc/actions.cc client/client.cc client/client_impl.cc client/phase_two.cc propagation/context.cc transaction/deadlock_reporter.cc support/doctor.cc
+    support/errors.cc lock/lease_keeper.cc client/coordinator_session.cc client/ack_batcher.cc lock/locks.cc transaction/branch_names.cc transaction/call_path.cc
+    tcc/barrier.cc client/recovery.cc transaction/resource.cc transaction/row_locks.cc saga/saga_run.cc saga/saga_steps.cc propagation/dedup_cache.cc propagation/service.cc propagation/shared_branches.cc
+    propagation/shared_branch_commands.cc support/parallel.cc support/thread_pool.cc transaction/transaction.cc transaction/commit.cc
+    client/outcome_wait.cc databases/sql/branch_table.cc databases/sql/dialect.cc databases/postgres/begin.cc databases/postgres/check.cc 
+    databases/postgres/branch_table.cc databases/postgres/rows.cc databases/postgres/server.cc databases/postgres/session.cc databases/postgres/xa_branch.cc databases/mysql/check.cc
+    databases/mysql/phase_two.cc databases/mysql/error_mapping.cc databases/mysql/names.cc databases/mysql/branch_table.cc databases/mysql/release.cc databases/mysql/rows.cc databases/mysql/server.cc
+    databases/mysql/session.cc databases/mysql/xa_branch.cc databases/sqlite/api.cc databases/sqlite/check.cc databases/sqlite/database.cc databases/sqlite/xa/encoding.cc
+    databases/sqlite/xa/phase_two.cc databases/sqlite/xa/guard_triggers.cc databases/sqlite/xa/row_images.cc databases/sqlite/open.cc
+    databases/sqlite/authorizer.cc databases/sqlite/barrier_store.cc databases/sqlite/branch_table.cc databases/sqlite/xa/foreign_keys.cc databases/sqlite/rows.cc databases/sqlite/tables.cc
+    databases/sqlite/xa/write_set.cc databases/sqlite/write_transaction.cc databases/sqlite/xa/xa_branch.cc
+  DEPENDS rpc_client types)
 find_path(VOW_SQLITE_HEADER sqlite3.h REQUIRED)
 mark_as_advanced(VOW_SQLITE_HEADER)
 target_include_directories(vow_sdk PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/include PRIVATE ${VOW_SQLITE_HEADER})

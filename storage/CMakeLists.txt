@@ -1,7 +1,7 @@
 vow_library(storage
-  SOURCES memory_disk.cc memory_log_store.cc posix_disk.cc posix_file.cc
-    file_snapshot_store.cc file_snapshot_writer.cc partial_snapshot.cc snapshot_format.cc snapshot_names.cc snapshot_scan.cc
-    commit_witness.cc log_database.cc log_record.cc run_table.cc
-    sqlite_connection.cc sqlite_log_opening.cc sqlite_log_store.cc wal_scan.cc
+  SOURCES disk/memory_disk.cc log/memory_log_store.cc disk/posix_disk.cc disk/posix_file.cc
+    snapshot/file_snapshot_store.cc snapshot/file_snapshot_writer.cc snapshot/partial_snapshot.cc snapshot/snapshot_format.cc snapshot/snapshot_names.cc snapshot/snapshot_scan.cc
+    log/commit_witness.cc log/log_database.cc log/log_record.cc log/run_table.cc
+    log/sqlite_connection.cc log/sqlite_log_open.cc log/sqlite_log_store.cc log/wal_scan.cc
   DEPENDS base
   LINKS SQLite::SQLite3)

@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "coordinator/base/ids.h"
-#include "coordinator/base/payload.h"
+#include "coordinator/common/base/ids.h"
+#include "coordinator/common/base/payload.h"
 
 namespace vow::storage {
 

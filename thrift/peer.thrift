@@ -27,7 +27,7 @@ struct Cell {
   3: map<i64, string> members,  // node ids, with their peer addresses
 }
 
-// What a node answers, before and after it has a cell. What follows: coordinator/discovery/discovery.h.
+// What a node answers, before and after it has a cell. What follows: coordinator/cluster/discovery/discovery.h.
 struct DiscoveryAnswer {
   1: i64 node,
   2: i64 process,            // drawn at each start
@@ -37,7 +37,7 @@ struct DiscoveryAnswer {
 }
 
 service Peer {
-  // Raft's messages, many at once, in the form of coordinator/peers/codec.h.
+  // Raft's messages, many at once, in the form of coordinator/cluster/peers/codec.h.
   Delivered deliver(1: binary frame),
   DiscoveryAnswer discover(),
 }

@@ -8,8 +8,8 @@
 
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "coordinator/base/random.h"
-#include "tests/sdk/http/relay.h"
+#include "coordinator/common/base/random.h"
+#include "tests/sdk/propagation/http/relay.h"
 #include "tests/support/temporary_directory.h"
 
 #include "vow/client.h"

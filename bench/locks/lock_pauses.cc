@@ -13,8 +13,8 @@
 
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "coordinator/base/random.h"
-#include "tests/sdk/rows/databases.h"
+#include "coordinator/common/base/random.h"
+#include "tests/sdk/databases/rows/databases.h"
 
 namespace vow::bench {
 namespace {

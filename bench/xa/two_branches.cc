@@ -9,7 +9,7 @@
 #include "bench/options.h"
 #include "bench/xa/server_cpu.h"
 #include "bench/xa/turns.h"
-#include "tests/support/cell_in_process.h"
+#include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::bench {

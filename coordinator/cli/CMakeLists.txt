@@ -4,13 +4,13 @@ find_package(CLI11 REQUIRED)
 vow_library(cli
   SOURCES
     # What reads CLI11's headers, and what reads those of databases, stands together: it is compiled together.
-    auditing.cc checking.cc cluster.cc command_line.cc completion.cc database_flags.cc history.cc examining.cc
-    explaining.cc flags.cc listing_orphans.cc locks.cc orphans.cc participants.cc sagas.cc serving.cc status.cc transactions.cc
-    database_mysql.cc database_postgres.cc database_sqlite.cc
-    audit.cc checklist.cc client.cc complaint.cc config.cc config_file.cc config_keys.cc context.cc
-    database_url.cc describe.cc describe_saga.cc explain.cc explanations.cc explanations_branches.cc
-    explanations_databases.cc json.cc locked_command.cc nearest.cc outcomes.cc participant_database.cc past.cc perf.cc
-    perf_words.cc reference.cc table.cc
+    commands/audit.cc commands/check_perf.cc commands/cluster.cc command_line.cc commands/completion.cc inspect/database_flags.cc commands/history.cc commands/doctor.cc
+    commands/explain.cc flags.cc commands/doctor_orphans.cc commands/lock.cc inspect/orphans.cc commands/participants.cc commands/saga.cc commands/serve.cc commands/status.cc commands/tx.cc
+    inspect/mysql.cc inspect/postgres.cc inspect/sqlite.cc
+    inspect/audit_rules.cc inspect/checklist.cc api_client.cc error.cc config/config.cc config/config_file.cc config/config_keys.cc context.cc
+    inspect/database_url.cc format/tx.cc format/saga.cc errors/catalog.cc errors/catalog_coordinator.cc errors/catalog_branches.cc
+    errors/catalog_databases.cc json.cc commands/lock_run.cc did_you_mean.cc inspect/outcome_query.cc inspect/participant_database.cc commands/history_query.cc commands/perf_probe.cc
+    commands/perf_report.cc errors/docs_generator.cc format/table.cc
   DEPENDS calls dispatch_words history rpc_client txn
   LINKS CLI11::CLI11 Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)

@@ -5,7 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
-#include "coordinator/cli/nearest.h"
+#include "coordinator/cli/did_you_mean.h"
 
 namespace vow::cli {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "coordinator/cli/context.h"
-#include "coordinator/cli/verbs.h"
+#include "coordinator/cli/commands.h"
 
 namespace vow::cli {
 

@@ -7,7 +7,7 @@
 #include <pwd.h>
 #include <unistd.h>
 
-#include "coordinator/base/units.h"
+#include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/cli/client.h"
-#include "coordinator/cli/complaint.h"
-#include "coordinator/cli/config.h"
+#include "coordinator/cli/api_client.h"
+#include "coordinator/cli/error.h"
+#include "coordinator/cli/config/config.h"
 
 namespace vow::cli {
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/base/units.h"
+#include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 

@@ -12,7 +12,7 @@
 
 namespace vow::cli {
 
-// A member is missing or is of another kind. Made into a Complaint where the address is known (client.cc).
+// A member is missing or is of another kind. Made into a Complaint where the address is known (api_client.cc).
 class NotUnderstood : public std::exception {
  public:
   explicit NotUnderstood(std::string what) : what_(std::move(what)) {}

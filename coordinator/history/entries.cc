@@ -1,10 +1,10 @@
 #include "coordinator/history/entries.h"
 
-#include "coordinator/base/bytes.h"
-#include "coordinator/dispatch/saga_showing.h"
-#include "coordinator/dispatch/showing.h"
-#include "coordinator/machine/command.h"
-#include "coordinator/machine/saga_fields.h"
+#include "coordinator/common/base/bytes.h"
+#include "coordinator/service/saga/saga_view.h"
+#include "coordinator/service/txn/txn_view.h"
+#include "coordinator/state/machine/command.h"
+#include "coordinator/state/machine/saga_fields.h"
 
 namespace vow::history {
 namespace {

@@ -10,8 +10,8 @@
 #include <variant>
 #include <vector>
 
-#include "coordinator/dispatch/recent_sagas.h"
-#include "coordinator/dispatch/recent_transactions.h"
+#include "coordinator/service/types/recent_sagas.h"
+#include "coordinator/service/types/recent_transactions.h"
 #include "thrift/gen/client/client_types.h"
 
 namespace vow::history {

@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/base/bytes.h"
-#include "coordinator/base/checksum.h"
+#include "coordinator/common/base/bytes.h"
+#include "coordinator/common/base/checksum.h"
 
 namespace vow::history {
 namespace {

@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/base/ids.h"
-#include "storage/disk.h"
+#include "coordinator/common/base/ids.h"
+#include "storage/disk/disk.h"
 
 namespace vow::history {
 

@@ -4,9 +4,9 @@
 #include <limits>
 #include <utility>
 
-#include "coordinator/base/bytes.h"
-#include "coordinator/machine/fields.h"
-#include "coordinator/saga/sagas.h"
+#include "coordinator/common/base/bytes.h"
+#include "coordinator/state/machine/fields.h"
+#include "coordinator/state/saga/saga_table.h"
 
 namespace vow::history {
 namespace {

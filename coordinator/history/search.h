@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "coordinator/history/entries.h"
-#include "coordinator/txn/xid.h"
+#include "coordinator/common/types/xid.h"
 
 namespace vow::history {
 

@@ -1,7 +1,7 @@
 #include "coordinator/node/batch.h"
 
-#include "coordinator/base/bytes.h"
-#include "coordinator/base/check.h"
+#include "coordinator/common/base/bytes.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::node {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/base/payload.h"
+#include "coordinator/common/base/payload.h"
 
 namespace vow::node {
 

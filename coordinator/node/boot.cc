@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <limits>
 
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/node/disk.h"
 
 namespace vow::node {

@@ -3,8 +3,8 @@
 
 #include "coordinator/node/state_machine.h"
 #include "coordinator/raft/options.h"
-#include "storage/log_store.h"
-#include "storage/snapshot_store.h"
+#include "storage/log/log_store.h"
+#include "storage/snapshot/snapshot_store.h"
 
 namespace vow::node {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "coordinator/base/limits.h"
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/limits.h"
+#include "coordinator/common/base/bug_injection.h"
 
 namespace vow::node {
 namespace {

@@ -11,8 +11,8 @@
 #include <optional>
 #include <set>
 
-#include "coordinator/base/ids.h"
-#include "coordinator/base/moment.h"
+#include "coordinator/common/base/ids.h"
+#include "coordinator/common/base/clock_reading.h"
 
 namespace vow::node {
 

@@ -1,7 +1,7 @@
 // Requests to a node from outside: commands, reads, changes of membership and leadership.
 #include <utility>
 
-#include "coordinator/base/limits.h"
+#include "coordinator/common/base/limits.h"
 #include "coordinator/node/batch.h"
 #include "coordinator/node/node.h"
 

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <variant>
 
-#include "coordinator/base/payload.h"
+#include "coordinator/common/base/payload.h"
 #include "coordinator/raft/message.h"
-#include "storage/snapshot_store.h"
+#include "storage/snapshot/snapshot_store.h"
 
 namespace vow::node {
 

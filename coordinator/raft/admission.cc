@@ -7,8 +7,8 @@
 // ask for votes, but only where no leader is heard. Answers from strangers are never needed.
 #include <algorithm>
 
-#include "coordinator/base/limits.h"
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/limits.h"
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <vector>
 
-#include "coordinator/base/bytes.h"
-#include "coordinator/base/limits.h"
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/bytes.h"
+#include "coordinator/common/base/limits.h"
+#include "coordinator/common/base/bug_injection.h"
 
 namespace vow::raft {
 namespace {

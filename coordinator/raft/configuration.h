@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/base/ids.h"
+#include "coordinator/common/base/ids.h"
 
 namespace vow::raft {
 

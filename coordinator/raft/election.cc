@@ -1,8 +1,8 @@
 // How a node becomes the leader: it asks for pre-votes, stands for election, and counts the votes (sections
 // 5.2, 5.4.1; dissertation, 9.6).
-#include "coordinator/base/check.h"
-#include "coordinator/base/limits.h"
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/limits.h"
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

@@ -1,8 +1,8 @@
 // How a follower takes over what the leader of this term has (section 5.3).
 #include <algorithm>
 
-#include "coordinator/base/check.h"
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

@@ -7,9 +7,9 @@
 // A change of learners alone needs no joint step: it alters no quorum.
 #include <algorithm>
 
-#include "coordinator/base/check.h"
-#include "coordinator/base/limits.h"
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/limits.h"
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "coordinator/base/ids.h"
+#include "coordinator/common/base/ids.h"
 #include "storage/entry.h"
 
 namespace vow::raft {

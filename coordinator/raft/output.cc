@@ -1,9 +1,9 @@
 // Collects what the caller must do (output.h).
 #include <algorithm>
 
-#include "coordinator/base/check.h"
-#include "coordinator/base/limits.h"
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/limits.h"
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

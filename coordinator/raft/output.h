@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "coordinator/raft/message.h"
-#include "storage/log_store.h"
+#include "storage/log/log_store.h"
 
 namespace vow::raft {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/base/check.h"
-#include "coordinator/base/limits.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/limits.h"
 
 namespace vow::raft {
 

@@ -1,7 +1,7 @@
 #include "coordinator/raft/raft.h"
 
-#include "coordinator/base/check.h"
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/bug_injection.h"
 
 namespace vow::raft {
 

@@ -24,9 +24,9 @@
 #include <variant>
 #include <vector>
 
-#include "coordinator/base/payload.h"
-#include "coordinator/base/random.h"
-#include "coordinator/base/result.h"
+#include "coordinator/common/base/payload.h"
+#include "coordinator/common/base/random.h"
+#include "coordinator/common/base/result.h"
 #include "coordinator/raft/configuration.h"
 #include "coordinator/raft/log.h"
 #include "coordinator/raft/message.h"

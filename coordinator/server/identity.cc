@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/base/checksum.h"
+#include "coordinator/common/base/checksum.h"
 
 namespace vow::server {
 namespace {

@@ -10,8 +10,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "coordinator/base/ids.h"
-#include "storage/disk.h"
+#include "coordinator/common/base/ids.h"
+#include "storage/disk/disk.h"
 
 namespace vow::server {
 

@@ -2,7 +2,7 @@
 
 #include <sstream>
 
-#include "coordinator/base/check.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::server {
 namespace {

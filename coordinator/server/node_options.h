@@ -1,12 +1,12 @@
 // Makes the options of each part of a node from what an operator has configured.
 #pragma once
 
-#include "coordinator/dispatch/node_coordinator.h"
-#include "coordinator/http/server.h"
-#include "coordinator/network/server.h"
+#include "coordinator/service/node_coordinator.h"
+#include "coordinator/api/http/server.h"
+#include "coordinator/common/net/server.h"
 #include "coordinator/node/node.h"
 #include "coordinator/server/serve_config.h"
-#include "coordinator/server/step_requests.h"
+#include "coordinator/server/http_step_sender.h"
 
 namespace vow::server {
 

@@ -4,20 +4,20 @@
 #include <random>
 #include <thread>
 
-#include "coordinator/discovery/discover_cell.h"
-#include "coordinator/dispatch/coordinator_loop.h"
-#include "coordinator/history/keeper.h"
-#include "coordinator/http/server.h"
-#include "coordinator/network/server.h"
+#include "coordinator/cluster/discovery/bootstrap.h"
+#include "coordinator/service/coordinator_loop.h"
+#include "coordinator/history/history_store.h"
+#include "coordinator/api/http/server.h"
+#include "coordinator/common/net/server.h"
 #include "coordinator/node/boot.h"
 #include "coordinator/node/disk_thread.h"
-#include "coordinator/peers/links.h"
-#include "coordinator/peers/service.h"
-#include "coordinator/rpc/handler.h"
+#include "coordinator/cluster/peers/links.h"
+#include "coordinator/cluster/peers/service.h"
+#include "coordinator/api/thrift/handler.h"
 #include "coordinator/server/node_options.h"
 #include "coordinator/server/node_store.h"
-#include "coordinator/server/open_files.h"
-#include "coordinator/server/step_requests.h"
+#include "coordinator/server/fd_limits.h"
+#include "coordinator/server/http_step_sender.h"
 
 namespace vow::server {
 namespace {

@@ -18,8 +18,8 @@
 #include <memory>
 #include <string>
 
-#include "coordinator/base/result.h"
-#include "coordinator/dispatch/coordinator.h"
+#include "coordinator/common/base/result.h"
+#include "coordinator/service/coordinator.h"
 #include "coordinator/server/log.h"
 #include "coordinator/server/serve_config.h"
 

@@ -11,13 +11,13 @@
 #include <memory>
 #include <string>
 
-#include "coordinator/base/random.h"
+#include "coordinator/common/base/random.h"
 #include "coordinator/node/state_machine.h"
 #include "coordinator/raft/configuration.h"
 #include "coordinator/server/identity.h"
-#include "storage/file_snapshot_store.h"
-#include "storage/posix_disk.h"
-#include "storage/sqlite_log_store.h"
+#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/disk/posix_disk.h"
+#include "storage/log/sqlite_log_store.h"
 
 namespace vow::server {
 

@@ -12,7 +12,7 @@
 
 #include "coordinator/server/log.h"
 #include "coordinator/server/node_process.h"
-#include "coordinator/server/open_files.h"
+#include "coordinator/server/fd_limits.h"
 
 namespace vow::server {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/base/endpoint.h"
+#include "coordinator/common/base/endpoint.h"
 
 namespace vow::server {
 

@@ -7,7 +7,7 @@
 
 #include "participant-sdk/testing/coordinator.h"
 #include "participant-sdk/testing/process.h"
-#include "participant-sdk/testing/settling.h"
+#include "participant-sdk/testing/quiescence.h"
 
 #include "vow/testing.h"
 

@@ -5,15 +5,15 @@
 #include <stdexcept>
 #include <utility>
 
-#include "coordinator/base/check.h"
-#include "coordinator/dispatch/coordinator_loop.h"
-#include "coordinator/network/server.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/service/coordinator_loop.h"
+#include "coordinator/common/net/server.h"
 #include "coordinator/node/boot.h"
 #include "coordinator/node/disk_thread.h"
-#include "coordinator/rpc/handler.h"
-#include "storage/file_snapshot_store.h"
-#include "storage/memory_disk.h"
-#include "storage/memory_log_store.h"
+#include "coordinator/api/thrift/handler.h"
+#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/disk/memory_disk.h"
+#include "storage/log/memory_log_store.h"
 
 namespace vow::testing {
 namespace {

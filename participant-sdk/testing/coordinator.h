@@ -11,8 +11,8 @@
 #include <memory>
 #include <string>
 
-#include "coordinator/dispatch/node_coordinator.h"
-#include "participant-sdk/testing/held_port.h"
+#include "coordinator/service/node_coordinator.h"
+#include "participant-sdk/testing/reserved_port.h"
 #include "participant-sdk/testing/virtual_clock.h"
 
 namespace vow::testing {

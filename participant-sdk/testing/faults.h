@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "participant-sdk/core/probe.h"
+#include "participant-sdk/client/test_hooks.h"
 
 #include "vow/testing.h"
 

@@ -1,6 +1,6 @@
 #include "participant-sdk/testing/process.h"
 
-#include "participant-sdk/testing/wire.h"
+#include "participant-sdk/testing/faulty_channel.h"
 
 namespace vow::testing {
 namespace {

@@ -11,7 +11,7 @@
 #include <mutex>
 #include <string>
 
-#include "participant-sdk/testing/stage.h"
+#include "participant-sdk/testing/cluster_state.h"
 
 namespace vow::testing {
 

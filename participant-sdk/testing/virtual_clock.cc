@@ -1,6 +1,6 @@
 #include "participant-sdk/testing/virtual_clock.h"
 
-#include "coordinator/dispatch/coordinator_loop.h"
+#include "coordinator/service/coordinator_loop.h"
 
 namespace vow::testing {
 

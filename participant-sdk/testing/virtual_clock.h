@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/txn/term_clock.h"
+#include "coordinator/state/txn/term_clock.h"
 
 namespace vow::testing {
 

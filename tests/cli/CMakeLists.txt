@@ -1,31 +1,31 @@
 vow_test(cli
   SOURCES
-    audit_test.cc
-    client_test.cc
+    inspect/audit_rules_test.cc
+    api_client_test.cc
     command_line_test.cc
-    config_file_test.cc
-    config_test.cc
-    database_url_test.cc
-    describe_test.cc
+    config/config_file_test.cc
+    config/config_test.cc
+    inspect/database_url_test.cc
+    commands/format_test.cc
     docs_test.cc
-    doctor_test.cc
-    explain_test.cc
+    commands/doctor_test.cc
+    errors/catalog_test.cc
     json_test.cc
-    nearest_test.cc
-    perf_test.cc
+    did_you_mean_test.cc
+    commands/check_perf_test.cc
     scripted_node.cc
-    verbs_test.cc
+    commands/commands_test.cc
   DEPENDS cli discovery test_support
   LABELS asan)
 
 # Against a cell in the same process.
 vow_test(cli_cell
-  SOURCES auditing_test.cc history_test.cc orphans_test.cc outcomes_test.cc
+  SOURCES commands/audit_test.cc commands/history_test.cc inspect/orphans_test.cc inspect/outcome_query_test.cc
   DEPENDS cli cell_in_process)
 
 # And against real servers.
 vow_test(cli_servers
-  SOURCES audit_servers_test.cc doctor_servers_test.cc
+  SOURCES inspect/audit_servers_test.cc commands/doctor_servers_test.cc
   DEPENDS cli cell_in_process postgres_server mysql_server
   LABELS slow
   SHARDS 2)

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/cli/reference.h"
+#include "coordinator/cli/errors/docs_generator.h"
 
 namespace vow::cli {
 namespace {

@@ -33,9 +33,9 @@ class Buttons {
     if (path == "/")
       return response.sendFile(VOW_SOURCE "/tests/demo/watch.html", "text/html; charset=utf-8");
     if (path == "/style.css")
-      return response.sendFile(VOW_SOURCE "/coordinator/console/style.css", "text/css");
+      return response.sendFile(VOW_SOURCE "/coordinator/api/console/style.css", "text/css");
     if (path == "/dom.js")
-      return response.sendFile(VOW_SOURCE "/coordinator/console/dom.js", "text/javascript");
+      return response.sendFile(VOW_SOURCE "/coordinator/api/console/dom.js", "text/javascript");
     const std::lock_guard lock(mutex_);
     if (request.getMethod() == "POST" && request.get("Origin", "") == "http://" + request.getHost())
       pressed_.push_back(path);

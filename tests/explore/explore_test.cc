@@ -4,7 +4,7 @@
 
 #include <gmock/gmock.h>
 
-#include "coordinator/base/check.h"
+#include "coordinator/common/base/check.h"
 #include "tests/explore/search.h"
 
 namespace vow::explore {

@@ -1,7 +1,7 @@
 // Liveness: from any world, once nothing fails any more, everything ends by itself.
 #include <fmt/format.h>
 
-#include "tests/explore/laws.h"
+#include "tests/explore/invariants.h"
 #include "tests/explore/model.h"
 
 namespace vow::explore {

@@ -1,7 +1,7 @@
 // The replicated log, by what Raft guarantees of it.
-#include "coordinator/base/check.h"
-#include "coordinator/base/plant.h"
-#include "tests/explore/laws.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/bug_injection.h"
+#include "tests/explore/invariants.h"
 #include "tests/explore/model.h"
 
 namespace vow::explore {

@@ -13,9 +13,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/base/check.h"
-#include "coordinator/base/plant.h"
-#include "tests/explore/plants.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/bug_injection.h"
+#include "tests/explore/bug_catalog.h"
 #include "tests/explore/search.h"
 
 namespace vow::explore {

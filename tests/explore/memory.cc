@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <limits>
 
-#include "coordinator/base/check.h"
-#include "coordinator/txn/resolve.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/state/txn/resolve.h"
 #include "tests/explore/real_leader.h"
 
 namespace vow::explore {

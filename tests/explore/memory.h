@@ -14,7 +14,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "coordinator/txn/answer.h"
+#include "coordinator/common/types/verdict.h"
 #include "tests/explore/input.h"
 
 namespace vow::explore {

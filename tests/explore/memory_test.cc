@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/base/random.h"
+#include "coordinator/common/base/random.h"
 #include "tests/explore/real_leader.h"
 
 namespace vow::explore {

@@ -5,7 +5,7 @@
 //                  append entries of that term, and only until a leader of a higher term has appended its
 //                  own; what it proposed may be lost. A leader answers once its own first entry is applied.
 //   participants   as docs/protocol.md demands of them; initiators likewise
-//   laws           laws.h
+//   laws           invariants.h
 #pragma once
 
 #include <memory>
@@ -24,7 +24,7 @@ class Model {
   [[nodiscard]] World first();
   // All steps that are possible; some of them change nothing.
   void possible(const World& world, std::vector<Step>& steps) const;
-  // Throws Broken (laws.h) if the step breaks a law. `words`, if given, gets the step as people read it.
+  // Throws Broken (invariants.h) if the step breaks a law. `words`, if given, gets the step as people read it.
   [[nodiscard]] World take(const World& world, Step step, std::string* words = nullptr);
 
   // From here on nothing fails any more; either the highest leader goes on, or the next one takes over.

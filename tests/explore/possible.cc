@@ -1,5 +1,5 @@
 // What may happen next.
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/bug_injection.h"
 #include "tests/explore/model.h"
 
 namespace vow::explore {

@@ -195,7 +195,7 @@ void RealLeader::apply(Input input) {
   }
 }
 
-// As coordinator/dispatch/transactions_turn.cc does it.
+// As coordinator/service/txn/txn_background.cc does it.
 void RealLeader::take_up() {
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
     const txn::Decision* decision = decisions_.at(slot);

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
-#include "coordinator/txn/decisions.h"
-#include "coordinator/txn/open_transactions.h"
+#include "coordinator/state/txn/decisions.h"
+#include "coordinator/state/txn/open_transactions.h"
 #include "tests/explore/input.h"
 #include "tests/explore/memory.h"
 

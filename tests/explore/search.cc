@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "tests/explore/laws.h"
+#include "tests/explore/invariants.h"
 #include "tests/explore/model.h"
 #include "tests/explore/seen.h"
 

@@ -1,10 +1,10 @@
 // What comes of a step.
 #include <fmt/format.h>
 
-#include "coordinator/base/check.h"
-#include "coordinator/base/plant.h"
-#include "coordinator/txn/resolve.h"
-#include "tests/explore/laws.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/bug_injection.h"
+#include "coordinator/state/txn/resolve.h"
+#include "tests/explore/invariants.h"
 #include "tests/explore/model.h"
 #include "tests/explore/real_leader.h"
 

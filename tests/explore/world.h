@@ -11,7 +11,7 @@
 #include <string_view>
 #include <type_traits>
 
-#include "coordinator/txn/answer.h"
+#include "coordinator/common/types/verdict.h"
 #include "tests/explore/input.h"
 
 namespace vow::explore {

@@ -2,8 +2,8 @@
 
 #include <gmock/gmock.h>
 
-#include "coordinator/machine/command.h"
-#include "tests/history/some.h"
+#include "coordinator/state/machine/command.h"
+#include "tests/history/sample_entries.h"
 
 namespace vow::history {
 namespace {

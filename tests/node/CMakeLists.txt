@@ -1,5 +1,5 @@
 vow_test(node
-  SOURCES batch_test.cc boot_test.cc member_clocks_test.cc no_room_test.cc snapshot_transfer_test.cc
+  SOURCES batch_test.cc boot_test.cc member_clocks_test.cc disk_full_test.cc snapshot_transfer_test.cc
   DEPENDS node test_support
   LABELS asan)
 

@@ -7,5 +7,5 @@ vow_test(raft_script
   DEPENDS raft)
 
 vow_test(raft_script_planted
-  SOURCES script.cc script_planted_test.cc script_world.cc
+  SOURCES script.cc injected_bugs_test.cc script_world.cc
   DEPENDS raft_planted)

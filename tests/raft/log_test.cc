@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/base/limits.h"
-#include "coordinator/base/random.h"
+#include "coordinator/common/base/limits.h"
+#include "coordinator/common/base/random.h"
 
 namespace vow::raft {
 namespace {

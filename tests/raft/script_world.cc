@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/base/check.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::raft {
 namespace {

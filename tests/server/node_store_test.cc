@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/dispatch/replica.h"
+#include "coordinator/service/replica.h"
 #include "coordinator/node/boot.h"
 #include "tests/support/temporary_directory.h"
 

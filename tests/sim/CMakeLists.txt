@@ -1,11 +1,11 @@
 vow_library(simulator SIMULATES
   SOURCES
     arguments.cc
-    cell/cell_nemesis.cc cell/cell_operator.cc cell/cell_options.cc cell/cell_program.cc cell/cell_scenario.cc
-    cell/client.cc cell/database.cc cell/initiator.cc cell/lock_checker.cc cell/locker.cc cell/outcome_checker.cc cell/participant.cc
-    cell/participant_endings.cc cell/participant_sagas.cc cell/process.cc cell/saga_checker.cc cell/watcher.cc cell/wire.cc
+    coordinator/nemesis.cc coordinator/operator.cc coordinator/options.cc coordinator/program.cc coordinator/scenario.cc
+    coordinator/client.cc coordinator/database.cc coordinator/initiator.cc coordinator/lock_checker.cc coordinator/lock_client.cc coordinator/outcome_checker.cc coordinator/participant.cc
+    coordinator/participant_phase_two.cc coordinator/participant_sagas.cc coordinator/process.cc coordinator/saga_checker.cc coordinator/watcher.cc coordinator/wire.cc
     cluster.cc event_queue.cc history.cc host.cc host_loop.cc imaged_log_store.cc ledger.cc linearizability.cc
-    log_image.cc memory_medium.cc nemesis.cc network.cc operator.cc options.cc plants.cc register_machine.cc
+    log_image.cc memory_medium.cc nemesis.cc network.cc operator.cc options.cc bug_catalog.cc register_machine.cc
     register_scenario.cc report.cc runner.cc safety_checker.cc scenario.cc shrink.cc sim_disk.cc simulation.cc
     sqlite_medium.cc workload.cc
   DEPENDS base raft txn storage node dispatch test_support
@@ -15,11 +15,11 @@ add_executable(vow_sim main.cc)
 target_link_libraries(vow_sim PRIVATE vow_simulator_planted)
 
 vow_test(sim_parts
-  SOURCES catch_up_test.cc cell/database_test.cc cell/outcome_checker_test.cc cell/process_test.cc event_queue_test.cc ledger_test.cc
-    linearizability_test.cc machine_clock_test.cc network_test.cc plants_test.cc register_machine_test.cc
+  SOURCES catch_up_test.cc coordinator/database_test.cc coordinator/outcome_checker_test.cc coordinator/process_test.cc event_queue_test.cc ledger_test.cc
+    linearizability_test.cc machine_clock_test.cc network_test.cc bug_catalog_test.cc register_machine_test.cc
   DEPENDS simulator_planted)
 vow_test(sim_smoke OPTIMIZED SOURCES smoke_test.cc DEPENDS simulator_planted LABELS asan)
 set_tests_properties(sim_smoke PROPERTIES COST 100) # it begins first: with sanitizers it takes longest
-vow_test(plants OPTIMIZED SOURCES planted_test.cc DEPENDS simulator_planted LABELS slow)
+vow_test(plants OPTIMIZED SOURCES injected_bugs_test.cc DEPENDS simulator_planted LABELS slow)
 add_test(NAME sim COMMAND vow_sim --seeds 200 --jobs 2)
 set_tests_properties(sim PROPERTIES LABELS slow)

@@ -2,7 +2,7 @@
 // while clients go on.
 #include <gtest/gtest.h>
 
-#include "coordinator/base/check.h"
+#include "coordinator/common/base/check.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/register_scenario.h"
 

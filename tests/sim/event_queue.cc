@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/base/check.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::sim {
 

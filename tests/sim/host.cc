@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "coordinator/node/boot.h"
-#include "storage/file_snapshot_store.h"
+#include "storage/snapshot/file_snapshot_store.h"
 #include "tests/sim/violation.h"
 
 namespace vow::sim {

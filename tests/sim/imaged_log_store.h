@@ -4,7 +4,7 @@
 #include <span>
 #include <vector>
 
-#include "storage/log_store.h"
+#include "storage/log/log_store.h"
 #include "tests/sim/log_image.h"
 #include "tests/sim/world.h"
 

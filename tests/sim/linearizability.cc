@@ -7,7 +7,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "coordinator/base/checksum.h"
+#include "coordinator/common/base/checksum.h"
 
 namespace vow::sim {
 namespace {

@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "storage/log_store.h"
+#include "storage/log/log_store.h"
 
 namespace vow::sim {
 

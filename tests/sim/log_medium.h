@@ -4,8 +4,8 @@
 
 #include <memory>
 
-#include "coordinator/base/random.h"
-#include "storage/log_store.h"
+#include "coordinator/common/base/random.h"
+#include "storage/log/log_store.h"
 #include "tests/support/faulty_disk.h"
 
 namespace vow::sim {

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "coordinator/txn/term_clock.h"
+#include "coordinator/state/txn/term_clock.h"
 #include "tests/sim/world.h"
 
 namespace vow::sim {

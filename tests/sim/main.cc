@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "coordinator/base/check.h"
-#include "coordinator/base/plant.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/bug_injection.h"
 #include "tests/sim/arguments.h"
-#include "tests/sim/plants.h"
+#include "tests/sim/bug_catalog.h"
 #include "tests/sim/report.h"
 #include "tests/sim/runner.h"
 #include "tests/sim/shrink.h"

@@ -1,4 +1,4 @@
-#include "storage/memory_log_store.h"
+#include "storage/log/memory_log_store.h"
 #include "tests/sim/log_medium.h"
 
 namespace vow::sim {

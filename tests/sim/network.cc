@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/base/checksum.h"
+#include "coordinator/common/base/checksum.h"
 
 namespace vow::sim {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/base/random.h"
+#include "coordinator/common/base/random.h"
 #include "coordinator/node/node.h"
 #include "tests/sim/event_queue.h"
 

@@ -5,9 +5,9 @@
 #include <memory>
 #include <string_view>
 
-#include "coordinator/base/random.h"
+#include "coordinator/common/base/random.h"
 #include "coordinator/node/node.h"
-#include "coordinator/txn/term_clock.h"
+#include "coordinator/state/txn/term_clock.h"
 
 namespace vow::sim {
 

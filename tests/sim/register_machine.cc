@@ -4,9 +4,9 @@
 #include <cstring>
 #include <utility>
 
-#include "coordinator/base/bytes.h"
-#include "coordinator/base/check.h"
-#include "coordinator/base/checksum.h"
+#include "coordinator/common/base/bytes.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/base/checksum.h"
 
 namespace vow::sim {
 namespace {

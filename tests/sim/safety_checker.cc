@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/base/checksum.h"
+#include "coordinator/common/base/checksum.h"
 #include "tests/sim/violation.h"
 
 namespace vow::sim {

@@ -1,6 +1,6 @@
 #include "tests/sim/scenario.h"
 
-#include "tests/sim/cell/cell_scenario.h"
+#include "tests/sim/coordinator/scenario.h"
 #include "tests/sim/register_scenario.h"
 
 namespace vow::sim {

@@ -6,7 +6,7 @@
 
 #include <gmock/gmock.h>
 
-#include "coordinator/base/check.h"
+#include "coordinator/common/base/check.h"
 #include "tests/sim/report.h"
 #include "tests/sim/runner.h"
 

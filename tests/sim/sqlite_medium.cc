@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/sqlite_log_store.h"
+#include "storage/log/sqlite_log_store.h"
 #include "tests/sim/log_medium.h"
 #include "tests/support/sqlite_vfs.h"
 

@@ -2,10 +2,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "storage/file_snapshot_store.h"
-#include "storage/posix_disk.h"
-#include "storage/sqlite_connection.h"
-#include "tests/support/no_file_left.h"
+#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/disk/posix_disk.h"
+#include "storage/log/sqlite_connection.h"
+#include "tests/support/fd_exhaustion.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::storage {

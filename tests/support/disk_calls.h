@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "coordinator/base/check.h"
-#include "storage/disk.h"
+#include "coordinator/common/base/check.h"
+#include "storage/disk/disk.h"
 
 namespace vow::testing {
 

@@ -26,8 +26,8 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/base/random.h"
-#include "storage/disk.h"
+#include "coordinator/common/base/random.h"
+#include "storage/disk/disk.h"
 #include "tests/support/name_table.h"
 
 namespace vow::testing {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "coordinator/base/check.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::testing {
 namespace {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/base/random.h"
+#include "coordinator/common/base/random.h"
 
 namespace vow::testing {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/dispatch/coordinator.h"
+#include "coordinator/service/coordinator.h"
 
 namespace vow::testing {
 

@@ -11,7 +11,7 @@
 
 #include <sqlite3.h>
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 namespace vow::testing {
 

@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <string>
 
-#include "coordinator/base/check.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::testing {
 

@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # Finding verbs and showing their help, which is the head comment of their files: usage, then what it does.
 
-verbs() { basename -s .sh tools/dev/verbs/*.sh; }
+verbs() { basename -s .sh tools/dev/commands/*.sh; }
 is_verb() { verbs | grep -qxF -e "$1"; }
-head_comment() { sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "tools/dev/verbs/$1.sh"; }
+head_comment() { sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "tools/dev/commands/$1.sh"; }
 
 show_help() { # [VERB]
   local verb

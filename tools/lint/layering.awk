@@ -91,11 +91,11 @@ function may_include(from, into) {
   if (from == into) return 1
   if (from == sdk_public) return 0
   if (from == sdk)
-    return into == sdk_public || into == "thrift" || into == "coordinator/base" || into == "coordinator/txn" ||
-           into == "coordinator/network" || into == "coordinator/rpc"
+    return into == sdk_public || into == "thrift" || into == "coordinator/common/base" || into == "coordinator/state/txn" ||
+           into == "coordinator/common/net" || into == "coordinator/common/rpc"
   if (from == sdk_testing)
-    return into == sdk || into == sdk_public || into == "coordinator/rpc" ||
-           (into in rank && rank[into] < rank["coordinator/rpc"])
+    return into == sdk || into == sdk_public || into == "coordinator/common/rpc" ||
+           (into in rank && rank[into] < rank["coordinator/common/rpc"])
   if (is_of_sdk(into)) return rank[from] == top || (from == cli && into != sdk_testing)
   return rank[into] < rank[from] || (rank[from] == top && rank[into] == top && is_test_of(from, into))
 }

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "tests/sdk/matrix/places.h"
-#include "tests/support/cell_in_process.h"
+#include "tests/support/in_process_cluster.h"
 #include "tests/support/mysql_server.h"
 #include "tests/support/postgres_server.h"
 #include "tests/support/temporary_directory.h"

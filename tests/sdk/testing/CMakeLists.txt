@@ -1,5 +1,5 @@
 vow_test(sdk_testing
-  SOURCES cluster_test.cc crash_test.cc docs_test.cc held_port_test.cc held_up_test.cc network_test.cc time_test.cc wire_test.cc
+  SOURCES cluster_test.cc crash_test.cc docs_test.cc reserved_port_test.cc delayed_calls_test.cc network_test.cc time_test.cc faulty_channel_test.cc
   DEPENDS sdk_testing
   LABELS asan tsan)
 

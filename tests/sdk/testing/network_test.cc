@@ -8,7 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/sdk/core/shelf.h"
+#include "tests/sdk/client/fake_resource.h"
 #include "tests/support/eventually.h"
 
 #include "vow/testing.h"

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/sdk/core/shelf.h"
+#include "tests/sdk/client/fake_resource.h"
 
 #include "vow/testing.h"
 

@@ -1,0 +1,84 @@
+#include "coordinator/api/calls/json.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <Poco/JSONString.h>
+
+#include "coordinator/common/base/strings.h"
+
+namespace vow::calls {
+namespace {
+
+template <class T>
+const T* as(const json::Value& value) {
+  return value.type() == typeid(T) ? &value.extract<T>() : nullptr;
+}
+
+}  // namespace
+
+bool read_value(const Field&, const json::Value& from, bool& to) {
+  if (const auto* unquoted = as<Unquoted>(from)) {
+    to = unquoted->text != "false";
+    return !to || unquoted->text.empty() || unquoted->text == "true";
+  }
+  to = as<bool>(from) != nullptr && *as<bool>(from);
+  return as<bool>(from) != nullptr;
+}
+
+bool read_value(const Field& field, const json::Value& from, std::int32_t& to) {
+  std::int64_t number = 0;
+  if (!read_value(field, from, number)) return false;
+  to = static_cast<std::int32_t>(number);
+  return to == number;
+}
+
+// A number that JSON has as a text may use all 64 bits.
+bool read_value(const Field& field, const json::Value& from, std::int64_t& to) {
+  if (const auto* number = as<Poco::Int64>(from)) {
+    to = *number;
+    return to >= 0 || !field.is_as_text;
+  }
+  std::optional<std::uint64_t> large;
+  if (const auto* number = as<Poco::UInt64>(from)) large = *number;
+  if (const auto* unquoted = as<Unquoted>(from)) large = parse_number(unquoted->text);
+  if (const auto* text = as<std::string>(from); text && field.is_as_text) large = parse_number(*text);
+  to = static_cast<std::int64_t>(large.value_or(0));
+  return large && (to >= 0 || field.is_as_text);
+}
+
+bool read_value(const Field& field, const json::Value& from, std::string& to) {
+  if (const auto* unquoted = as<Unquoted>(from))
+    to = as_utf8(unquoted->text);
+  else if (field.is_json)
+    to = json::print(from);
+  else if (const auto* text = as<std::string>(from))
+    to = *text;
+  else
+    return false;
+  return true;
+}
+
+std::string shown(const json::Value& value) {
+  if (const auto* text = as<std::string>(value)) return vow::quoted(*text);
+  if (const auto* unquoted = as<Unquoted>(value)) return vow::quoted(unquoted->text);
+  if (as<json::Object>(value)) return "an object";
+  if (as<json::Array>(value)) return "a list";
+  if (as<double>(value)) return "a number with a fraction or an exponent";
+  return json::print(value);
+}
+
+bool has_only(std::span<const Field> known, const json::Object& object, Mistake& mistake) {
+  std::vector<std::string> names;
+  for (const Field& field : known) names.emplace_back(field.name);
+  for (const auto& [name, value] : *object)
+    if (std::ranges::count(names, name) == 0) return mistake.is(no_such("field", name, names));
+  return true;
+}
+
+std::string text_as_json(const Field& field, const std::string& text) {
+  const auto value = field.is_json ? json::parse_value(text) : std::nullopt;
+  return value ? json::print(*value) : Poco::toJSON(as_utf8(text), Poco::JSON_WRAP_STRINGS);
+}
+
+}  // namespace vow::calls

@@ -1,0 +1,63 @@
+#include "coordinator/api/calls/limits.h"
+
+#include <fmt/format.h>
+
+#include "coordinator/common/base/endpoint.h"
+#include "coordinator/common/base/strings.h"
+#include "coordinator/state/saga/records.h"
+#include "coordinator/common/types/verdict.h"
+#include "coordinator/state/txn/open_transactions.h"
+
+namespace vow::calls {
+
+bool is_xid(const std::string& text) { return txn::parse_xid(text).has_value(); }
+bool is_saga(const std::string& text) { return sagas::parse_saga_id(text).has_value(); }
+bool is_branch(const std::string& text) { return txn::BranchName::from(text).has_value(); }
+bool is_node(const std::string& text) { return parse_number(text).value_or(0) != 0; }
+bool is_address(const std::string& text) { return parse_endpoint(text).has_value(); }
+bool is_name(const std::string& text) { return is_printable(text); }
+
+bool is_state(const std::string& text) {
+  using enum txn::State;
+  for (const txn::State state : {open, preparing, deciding, committing, aborting, aborted})
+    if (text == name(state)) return true;
+  for (const txn::Verdict verdict : {txn::Verdict::committed, txn::Verdict::rolled_back,
+                                     txn::Verdict::nothing_to_commit, txn::Verdict::forgotten})
+    if (text == name(verdict)) return true;
+  return false;
+}
+
+bool is_number_within_limits(const Field& field, std::int64_t number, Mistake& mistake) {
+  const auto size = static_cast<std::uint64_t>(number);  // a negative one is larger than any limit
+  return (size >= field.min && size <= field.max) ||
+         mistake.expected(field.expected_of_value, std::to_string(number));
+}
+
+bool is_within_limits(const Field& field, const std::string& text, Mistake& mistake) {
+  const bool fits = text.size() >= field.min && text.size() <= field.max;
+  return (fits && (!field.check || field.check(text))) ||
+         mistake.expected(field.expected_of_value, vow::quoted(text));
+}
+
+std::string Mistake::text() const { return path_.empty() ? what_ : path_.substr(1) + ": " + what_; }
+
+bool Mistake::is(std::string what) {
+  what_ = std::move(what);
+  return false;
+}
+
+bool Mistake::expected(std::string_view wanted, std::string_view got) {
+  return is(fmt::format("expected {}, got {}", wanted, got));
+}
+
+bool Mistake::in(const Field& field) {
+  path_ = fmt::format(".{}{}", field.name, path_);
+  return false;
+}
+
+bool Mistake::in_element(std::size_t index) {
+  path_ = fmt::format("[{}]{}", index, path_);
+  return false;
+}
+
+}  // namespace vow::calls

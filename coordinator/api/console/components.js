@@ -1,0 +1,64 @@
+// What several pages are made of.
+import { queryOf } from "cluster.js";
+import { h } from "dom.js";
+
+// The address of a view.
+export const view = (path, query = {}) => `#/${path}${queryOf(query)}`;
+
+// Whatever participants and operators have written. Its direction does not spread to the text around it.
+export const said = (text) => text && h("bdi", text);
+
+export const section = (title, ...children) => h("section", h("h2", title), children);
+export const tag = (text, level = "") => h(`span.tag.${level}`, text);
+export const quote = (text) => text && h("p.quote", said(text));
+
+// Ids differ at their ends.
+export function linkTo(kind, id) {
+  return h("a.id", { href: view(`${kind}/${id}`), title: id }, `…${id.slice(-12)}`);
+}
+
+// `columns` maps each heading to the function that makes its cell. A heading that begins with # is one of numbers.
+// On a narrow screen each row becomes a card.
+export function table(rows, columns, ifEmpty) {
+  if (!rows) return h("p.empty", "Loading…");
+  if (rows.length === 0) return h("p.empty", ifEmpty);
+  const all = Object.entries(columns).map(([heading, cell]) => ({
+    label: heading.replace("#", ""),
+    kind: heading.startsWith("#") ? "number" : "",
+    cell,
+  }));
+  const headings = all.map(({ label, kind }) => h(`th.${kind}`, { scope: "col" }, label));
+  const cells = (row) => all.map(({ label, kind, cell }) => h(`td.${kind}`, { "data-label": label }, cell(row)));
+  const body = rows.map((row) => h("tr", cells(row)));
+  return h("table", h("thead", h("tr", headings)), h("tbody", body));
+}
+
+export function facts(all) {
+  const known = Object.entries(all).filter(([, value]) => value);
+  const items = known.map(([name, value]) => h("div", h("dt", name), h("dd", value)));
+  return h("dl", items);
+}
+
+// `choices`: [text, address, whether it is the current one].
+export function tabs(label, choices) {
+  const links = choices.map(([text, href, current]) => h("a", { href, "aria-current": current && "true" }, text));
+  return h("nav.tabs", { "aria-label": label }, links);
+}
+
+// A form whose fields are those of the view's address. `fields`: by name, [label] or [label, { value: text }].
+// `target` makes the address from what was entered.
+export function filters(query, fields, target) {
+  const onsubmit = (event) => {
+    event.preventDefault();
+    const entered = [...new FormData(event.target)].map(([name, value]) => [name, value.trim()]);
+    location.hash = target(Object.fromEntries(entered));
+  };
+  const field = ([name, [label, choices]]) => {
+    const option = ([value, text]) => h("option", { value, selected: value === query[name] }, text);
+    const control = choices
+      ? h("select", { name }, Object.entries(choices).map(option))
+      : h("input", { name, value: query[name], autocapitalize: "off", spellcheck: "false" });
+    return h("label", label, control);
+  };
+  return h("form.filters", { onsubmit, role: "search" }, Object.entries(fields).map(field), h("button", "Find"));
+}

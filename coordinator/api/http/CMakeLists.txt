@@ -1,0 +1,9 @@
+find_package(CURL REQUIRED)
+find_package(Poco REQUIRED COMPONENTS Foundation Net JSON Util)
+find_package(prometheus-cpp REQUIRED CONFIG)
+
+vow_library(http
+  SOURCES connection.cc metrics.cc health.cc message.cc request_parser.cc relay.cc router.cc server.cc calls.cc
+          console.cc client.cc
+  DEPENDS calls console network_server
+  LINKS Poco::Net Poco::Foundation prometheus-cpp::core CURL::libcurl)

@@ -1,0 +1,50 @@
+// Serves the files of the console.
+#include <fmt/format.h>
+
+#include "coordinator/common/base/strings.h"
+#include "coordinator/api/console/files.h"
+#include "coordinator/api/http/route.h"
+
+namespace vow::http {
+namespace {
+
+// A page may load nothing but this node's files, and may turn no text into markup. Of other members it may ask only
+// whether they live, so that it can move there.
+std::string policy_with(const machine::Members& members) {
+  std::string policy =
+      "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action "
+      "'none'; "
+      "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'";
+  for (const auto& [node, addresses] : members)
+    if (is_plain_address(addresses.http)) policy += fmt::format(" http://{}/livez", addresses.http);
+  return policy;
+}
+
+Response file_named(std::string_view name, const machine::Members& members = {}) {
+  const auto file = console::files().find(name);
+  if (file == console::files().end())
+    return refuse(dispatch::Problem::Code::not_found,
+                  fmt::format("the console has no file {}", quoted(name)));
+  Response response;
+  response.type = name.ends_with(".js")    ? "text/javascript"
+                  : name.ends_with(".css") ? "text/css"
+                  : name.ends_with(".svg") ? "image/svg+xml"
+                                           : "text/html";
+  response.type += "; charset=utf-8";
+  response.body = file->second;
+  response.policy = policy_with(members);
+  return response;
+}
+
+}  // namespace
+
+Answer console_page(const RequestContext& context) {
+  return look_at(
+      context, [](const dispatch::Coordinator& coordinator) { return coordinator.members(); },
+      [](const machine::Members& members) { return file_named("index.html", members); },
+      [] { return file_named("index.html"); });
+}
+
+Answer console_file(const RequestContext& context) { return file_named(context.parameters.front().second); }
+
+}  // namespace vow::http

@@ -1,0 +1,130 @@
+#include "coordinator/api/http/message.h"
+
+#include <algorithm>
+#include <sstream>
+
+#include <Poco/Ascii.h>
+#include <Poco/Exception.h>
+#include <Poco/Net/HTTPResponse.h>
+#include <Poco/Timestamp.h>
+#include <Poco/URI.h>
+#include <fmt/format.h>
+
+#include "coordinator/common/base/strings.h"
+#include "coordinator/api/calls/json.h"
+
+namespace vow::http {
+namespace {
+
+// Splits at each `separator`; an empty text has one empty part.
+std::vector<std::string_view> split(std::string_view text, char separator) {
+  std::vector<std::string_view> parts;
+  for (;;) {
+    const auto end = text.find(separator);
+    parts.push_back(text.substr(0, end));
+    if (end == std::string_view::npos) return parts;
+    text.remove_prefix(end + 1);
+  }
+}
+
+// Throws the library's exception if a '%' is not followed by two hexadecimal digits.
+std::string decoded(std::string_view text, bool plus_is_space) {
+  std::string out;
+  Poco::URI::decode(std::string(text), out, plus_is_space);
+  return out;
+}
+
+// The status of HTTP that belongs to a problem.
+int status_of(wire::ProblemCode::type code) {
+  switch (code) {
+    case wire::ProblemCode::ask_leader:
+      return 421;
+    case wire::ProblemCode::not_ready:
+    case wire::ProblemCode::overloaded:
+      return 503;
+    case wire::ProblemCode::invalid:
+      return 400;
+    case wire::ProblemCode::no_session:
+      return 410;
+    case wire::ProblemCode::not_found:
+      return 404;
+    case wire::ProblemCode::unknown:
+      return 500;
+  }
+  return 500;
+}
+
+}  // namespace
+
+Response plain(int status, std::string text) {
+  Response response;
+  response.status = status;
+  response.type = "text/plain; charset=utf-8";
+  response.body = std::move(text);
+  return response;
+}
+
+std::string to_text(const Response& response, const std::string& version, bool stays, bool head_only) {
+  Poco::Net::HTTPResponse head(version, static_cast<Poco::Net::HTTPResponse::HTTPStatus>(response.status));
+  head.setDate(Poco::Timestamp());
+  head.setContentType(response.type);
+  head.setContentLength64(static_cast<Poco::Int64>(response.body.size()));
+  head.setKeepAlive(stays);
+  head.set("Cache-Control", "no-store");
+  head.set("X-Content-Type-Options", "nosniff");
+  if (!response.policy.empty()) head.set("Content-Security-Policy", response.policy);
+  if (!response.allow.empty()) head.set("Allow", response.allow);
+  if (response.retry_after_s > 0) head.set("Retry-After", std::to_string(response.retry_after_s));
+  std::ostringstream out;
+  head.write(out);
+  if (!head_only) out << response.body;
+  return out.str();
+}
+
+Response refuse(const wire::Problem& problem, int status) {
+  Response response;
+  response.status = status != 0 ? status : status_of(problem.code);
+  if (response.status == 503) response.retry_after_s = 1;
+  response.body = calls::to_json(problem) + "\n";
+  return response;
+}
+
+Response refuse(dispatch::Problem::Code code, std::string why, int status) {
+  wire::Problem problem;
+  problem.code = static_cast<wire::ProblemCode::type>(code);
+  problem.why = std::move(why);
+  return refuse(problem, status);
+}
+
+bool is_plain_address(std::string_view address) {
+  return !address.empty() && std::all_of(address.begin(), address.end(), [](char c) {
+    return Poco::Ascii::isAlphaNumeric(c) || std::string_view(".-_:[]").find(c) != std::string_view::npos;
+  });
+}
+
+Result<Target, std::string> parse_target(std::string_view target) {
+  if (target.empty() || target.front() != '/') {
+    return Failure{fmt::format("the request's target {} is not a path that begins with /", quoted(target))};
+  }
+  Target parsed;
+  const auto question = target.find('?');
+  try {
+    for (const std::string_view segment : split(target.substr(1, question - 1), '/')) {
+      parsed.segments.push_back(decoded(segment, false));
+    }
+    if (question == std::string_view::npos) return parsed;
+    for (const std::string_view parameter : split(target.substr(question + 1), '&')) {
+      if (parameter.empty()) continue;
+      const auto equals = parameter.find('=');
+      const bool has_value = equals != std::string_view::npos;
+      parsed.query.emplace_back(decoded(parameter.substr(0, equals), true),
+                                has_value ? decoded(parameter.substr(equals + 1), true) : "");
+    }
+  } catch (const Poco::Exception&) {
+    return Failure{fmt::format("the request's target {} holds a % that no two hexadecimal digits follow",
+                               quoted(target))};
+  }
+  return parsed;
+}
+
+}  // namespace vow::http

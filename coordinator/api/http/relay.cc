@@ -1,0 +1,74 @@
+#include "coordinator/api/http/relay.h"
+
+#include <fmt/format.h>
+
+#include "coordinator/common/base/strings.h"
+
+namespace vow::http {
+
+using Code = dispatch::Problem::Code;
+
+Result<std::shared_ptr<Relay>, std::string> Relay::of(const RequestContext& context,
+                                                      std::chrono::milliseconds wait) {
+  const Request& request = context.request;
+  const calls::Method& method = context.call->method;
+  if (request.member.empty()) return std::shared_ptr<Relay>();
+  if (request.member != "leader" && !calls::is_node(request.member))
+    return Failure{
+        fmt::format("Vow-Member: expected a node's id or \"leader\", got {}", vow::quoted(request.member))};
+  if (method.role != "operator" || context.options.to_members == nullptr)
+    return Failure{
+        std::string("Vow-Member: only the calls of operators are passed on; ask that member directly")};
+  const auto relay = std::make_shared<Relay>();
+  relay->sender_ = context.options.to_members;
+  relay->member_ = request.member;
+  relay->request_ = {.method = std::string(method.verb),
+                     .url = request.target,
+                     .headers = {{"content-type", "application/json"}},
+                     .body = request.body,
+                     .timeout = wait,
+                     .response_bytes_max = 8u << 20,
+                     // Those who only look leave room for those who act.
+                     .at_once_max = method.verb == "GET" ? 128u : 160u};
+  return relay;
+}
+
+bool Relay::pass_on(const dispatch::Coordinator& from, const std::function<void()>& done) {
+  const NodeId to =
+      member_ == "leader" ? from.node().raft().leadership().leader : NodeId(*parse_number(member_));
+  if (to.is_zero() || to == from.node().self()) return false;
+  const auto members = from.members();
+  const auto known = members.find(to);
+  const auto own = members.find(from.node().self());
+  if (known == members.end() || !is_plain_address(known->second.http) ||
+      (own != members.end() && own->second.http == known->second.http)) {
+    response =
+        refuse(Code::not_ready, fmt::format("this node knows no HTTP address of node {}: each member needs "
+                                            "an http.advertise at which the others reach it",
+                                            to_string(to)));
+    done();
+    return true;
+  }
+  request_.url.insert(0, "http://" + known->second.http);
+  sender_->send(request_, [self = shared_from_this(), done](Result<Sender::Received, std::string> received) {
+    self->take(std::move(received));
+    done();
+  });
+  return true;
+}
+
+void Relay::take(Result<Sender::Received, std::string> received) {
+  if (!received) {
+    const bool only_reads = request_.method == "GET";
+    response = refuse(only_reads ? Code::not_ready : Code::unknown,
+                      fmt::format("the member did not answer{}: {}",
+                                  only_reads ? "" : ", and may or may not have done it", received.error()));
+  } else if (received->body.empty()) {
+    response = refuse(Code::invalid,
+                      "the member's answer is too long to be passed on: ask for less, or ask it directly");
+  } else {
+    response = {.status = received->status, .body = std::move(received->body)};
+  }
+}
+
+}  // namespace vow::http

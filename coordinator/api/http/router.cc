@@ -1,0 +1,99 @@
+#include "coordinator/api/http/router.h"
+
+#include <set>
+
+#include <fmt/ranges.h>
+
+#include "coordinator/common/base/strings.h"
+#include "coordinator/api/calls/openapi.h"
+
+namespace vow::http {
+namespace {
+
+using Code = dispatch::Problem::Code;
+
+struct Route {
+  std::string_view verb;
+  std::string_view pattern;  // "/v1/transactions/{xid}/votes"
+  Answer (*answer)(const RequestContext&) = nullptr;
+  const calls::Entry* call = nullptr;
+};
+
+Answer openapi(const RequestContext&) { return Response{.body = std::string(calls::openapi)}; }
+
+std::vector<Route> all_routes() {
+  std::vector<Route> all{{"GET", "/", console_page},   {"GET", "/console/{file}", console_file},
+                         {"GET", "/livez", livez},     {"GET", "/readyz", readyz},
+                         {"GET", "/metrics", metrics}, {"GET", "/v1/openapi.json", openapi}};
+  for (const auto& [name, call] : calls::all_calls())
+    if (!call.method.verb.empty()) all.push_back({call.method.verb, call.method.path, carry_out, &call});
+  return all;
+}
+
+// The values of the pattern's {names}; none if the path does not match it.
+std::optional<Parameters> match(std::string_view pattern, const std::vector<std::string>& segments) {
+  Parameters captured;
+  for (const std::string& segment : segments) {
+    if (pattern.empty()) return std::nullopt;
+    const std::string_view part = pattern.substr(1, pattern.find('/', 1) - 1);
+    pattern.remove_prefix(1 + part.size());
+    if (part.starts_with('{'))
+      captured.emplace_back(part.substr(1, part.size() - 2), segment);
+    else if (part != segment)
+      return std::nullopt;
+  }
+  return pattern.empty() ? std::optional(std::move(captured)) : std::nullopt;
+}
+
+// Browsers say from whose page a request comes. Pages of other sites must not be able to change anything on
+// this node through its operator's browser.
+bool is_from_elsewhere(const Request& request) {
+  const bool changes = request.method != "GET" && request.method != "HEAD";
+  return changes && !request.origin.empty() && request.origin != "http://" + request.host;
+}
+
+Response refuse_path(const Request& request, const std::set<std::string_view>& allowed) {
+  const std::string path = request.target.substr(0, request.target.find('?'));
+  if (allowed.empty()) {
+    return refuse(Code::not_found,
+                  fmt::format("there is nothing at {}; /v1/openapi.json lists all there is", quoted(path)));
+  }
+  const std::string verbs = fmt::format("{}", fmt::join(allowed, ", "));
+  Response response =
+      refuse(Code::invalid,
+             fmt::format("{} does not take {}, only {}", quoted(path), quoted(request.method), verbs), 405);
+  response.allow = verbs;
+  return response;
+}
+
+}  // namespace
+
+Answer Router::answer(const Request& request, std::function<void()> done, RouteLabels& as) {
+  auto target = parse_target(request.target);
+  if (!target.ok()) return refuse(Code::invalid, target.error());
+  if (is_from_elsewhere(request)) {
+    return refuse(Code::invalid, fmt::format("requests that change something are not taken from pages of {}",
+                                             quoted(request.origin)));
+  }
+  static const std::vector<Route> routes = all_routes();
+  std::set<std::string_view> allowed;
+  for (const Route& route : routes) {
+    auto parameters = match(route.pattern, target->segments);
+    if (!parameters) continue;
+    allowed.insert(route.verb);
+    // Whatever answers GET also answers HEAD.
+    if (route.verb != (request.method == "HEAD" ? "GET" : request.method)) continue;
+    as = {route.verb, route.pattern};
+    parameters->insert(parameters->end(), target->query.begin(), target->query.end());
+    try {
+      return route.answer({options_, loop_, request, route.call, *std::move(parameters), std::move(done),
+                           [this] { return figures_.text(counts_); }});
+    } catch (const std::exception& defect) {
+      return refuse(Code::unknown, fmt::format("a defect of Vow, please report it: {} at {} {}",
+                                               defect.what(), as.verb, as.pattern));
+    }
+  }
+  return refuse_path(request, allowed);
+}
+
+}  // namespace vow::http

@@ -1,0 +1,214 @@
+#include "coordinator/api/http/server.h"
+
+#include <cerrno>
+#include <chrono>
+#include <mutex>
+#include <thread>
+#include <unordered_map>
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <pthread.h>
+#include <sys/socket.h>
+
+#include "coordinator/api/http/connection.h"
+#include "coordinator/common/net/clock.h"
+
+namespace vow::http {
+namespace {
+
+constexpr int accepts_max = 64;  // within one turn
+constexpr std::uint64_t accept_again_ms = 100;
+constexpr std::uint64_t between_lines_ms = 10'000;
+// How long responses may take to be sent when the server ends.
+constexpr std::uint64_t farewell_ms = 1'000;
+
+std::uint64_t look_every_ms(const Options& options) {
+  const std::uint32_t shortest = std::min({options.read_ms_max, options.write_ms_max, options.idle_ms_max,
+                                           options.answer_ms_max, options.act_ms_max});
+  return std::clamp<std::uint64_t>(shortest / 4, 10, 100);
+}
+
+// Here the loop reports the requests that it is done with. It may still do so when the server is gone.
+class CompletionQueue {
+ public:
+  explicit CompletionQueue(const network::EventBase& base)
+      : wake_(std::make_unique<network::Wake>(base, [] {})) {}
+
+  void put(Completion completion) {
+    const std::lock_guard lock(mutex_);
+    if (!wake_) return;
+    taken_.push_back(completion);
+    if (taken_.size() == 1) wake_->wake();
+  }
+  void end_the_server() {
+    const std::lock_guard lock(mutex_);
+    is_ending_ = true;
+    wake_->wake();
+  }
+  // False: the server is to end.
+  [[nodiscard]] bool take(std::vector<Completion>& completions) {
+    const std::lock_guard lock(mutex_);
+    completions.swap(taken_);
+    return !is_ending_;
+  }
+  void close() {
+    const std::lock_guard lock(mutex_);
+    wake_.reset();
+  }
+
+ private:
+  std::mutex mutex_;  // guards what follows
+  std::vector<Completion> taken_;
+  bool is_ending_ = false;
+  std::unique_ptr<network::Wake> wake_;  // until the server has ended
+};
+
+}  // namespace
+
+// What exists while the server runs.
+class Server::Running {
+ public:
+  Running(const Options& options, dispatch::Loop& loop, network::Socket socket)
+      : options_(options),
+        socket_(std::move(socket)),
+        completions_(std::make_shared<CompletionQueue>(base_)),
+        router_(options, loop, counts_),
+        shared_{.options = options_,
+                .base = base_,
+                .router = router_,
+                .counts = counts_,
+                .done = [box = completions_](
+                            Completion completion) { return [box, completion] { box->put(completion); }; },
+                .partial = network::MemoryBudget(options.partial_bytes_max_total),
+                .unsent = network::MemoryBudget(options.unsent_bytes_max_total)},
+        acceptable_(base_, socket_.get(), EV_READ | EV_PERSIST, [this] { accept_some(); }),
+        accept_again_(base_, -1, 0, [this] { acceptable_.enable(); }),
+        clock_(base_, -1, 0, [this] { look_at_clock(); }) {
+    acceptable_.enable();
+    clock_.enable_after(look_every_ms(options_));
+    thread_ = std::thread([this] { run(); });
+    pthread_setname_np(thread_.native_handle(), "vow-http");
+  }
+  ~Running() {
+    completions_->end_the_server();
+    thread_.join();
+    connections_.clear();
+    completions_->close();
+  }
+  Running(const Running&) = delete;
+  Running& operator=(const Running&) = delete;
+
+ private:
+  void run() {
+    for (bool goes_on = true; goes_on;) {
+      goes_on = completions_->take(taken_);
+      for (const Completion& completion : std::exchange(taken_, {})) {
+        const auto at = connections_.find(completion.connection);
+        if (at != connections_.end()) at->second->answered(completion.request);
+      }
+      forget_closed();
+      if (goes_on) base_.turn();
+    }
+    acceptable_.disable();
+    const std::uint64_t until_ms = network::steady_ms() + farewell_ms;
+    for (const auto& [number, connection] : connections_) connection->stop();
+    const auto has_unsent = [this] {
+      return std::any_of(connections_.begin(), connections_.end(),
+                         [](const auto& each) { return each.second->has_unsent(); });
+    };
+    while (has_unsent() && network::steady_ms() < until_ms) base_.turn();
+  }
+
+  void forget_closed() {
+    for (const std::uint64_t number : std::exchange(shared_.closed, {})) connections_.erase(number);
+  }
+
+  void accept_some() {
+    for (int i = 0; i < accepts_max; ++i) {
+      network::Socket accepted(::accept4(socket_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+      if (accepted.is_open()) {
+        admit(std::move(accepted));
+        continue;
+      }
+      if (errno == EAGAIN) return;
+      if (errno == EINTR || errno == ECONNABORTED || errno == EPROTO) continue;
+      // No descriptors or memory are left: asking again at once would only spin.
+      turn_away("no more files can be opened");
+      acceptable_.disable();
+      accept_again_.enable_after(accept_again_ms);
+      return;
+    }
+  }
+
+  void admit(network::Socket accepted) {
+    const bool has_file = accepted.get() < options_.descriptors_max;
+    if (!has_file || counts_.open >= options_.connections_max) {
+      if (shared_.may_go.empty()) {
+        return turn_away(has_file ? "all others wait for an answer"
+                                  : "too many files are open: raise the limit (LimitNOFILE, ulimit -n)");
+      }
+      shared_.may_go.begin()->second->make_room();
+      forget_closed();
+    }
+    if (!has_file) {
+      // The last descriptors are kept for the node itself, so this connection takes the one that was freed.
+      accepted = network::Socket(::fcntl(accepted.get(), F_DUPFD_CLOEXEC, 0));
+      if (!accepted.is_open() || accepted.get() >= options_.descriptors_max)
+        return turn_away("too many files are open");
+    }
+    network::set_connection_options(accepted);
+    const std::uint64_t number = ++accepted_;
+    connections_.emplace(number, std::make_unique<Connection>(shared_, std::move(accepted), number));
+  }
+
+  void turn_away(std::string_view why) {
+    ++counts_.too_many;
+    const std::uint64_t now_ms = network::steady_ms();
+    if (now_ms < say_again_at_ms_) return;
+    say_again_at_ms_ = now_ms + between_lines_ms;
+    options_.log(fmt::format("HTTP connections are turned away, {} so far: {}", counts_.too_many, why));
+  }
+
+  void look_at_clock() {
+    const std::uint64_t now_ms = network::steady_ms();
+    for (const auto& [number, connection] : connections_) connection->look_at_clock(now_ms);
+    clock_.enable_after(look_every_ms(options_));
+  }
+
+  const Options& options_;
+  const network::Socket socket_;
+  network::EventBase base_;
+  Counts counts_;
+  const std::shared_ptr<CompletionQueue> completions_;
+  Router router_;
+  Shared shared_;
+  std::unordered_map<std::uint64_t, std::unique_ptr<Connection>> connections_;
+  std::vector<Completion> taken_;
+  std::uint64_t accepted_ = 0;
+  std::uint64_t say_again_at_ms_ = 0;
+  network::Event acceptable_;
+  network::Event accept_again_;
+  network::Event clock_;
+  std::thread thread_;
+};
+
+Server::Server(Options options, dispatch::Loop& loop) : options_(std::move(options)), loop_(loop) {}
+
+Server::~Server() { stop(); }
+
+Result<std::uint16_t, std::string> Server::start() {
+  VOW_CHECK(running_ == nullptr, "the HTTP server was started twice");
+  auto socket = network::listen_at(options_.address, options_.port);
+  if (!socket) {
+    return Failure{
+        fmt::format("HTTP cannot listen at {}:{}: {}", options_.address, options_.port, socket.error())};
+  }
+  const std::uint16_t port = network::port_of(*socket);
+  running_ = std::make_unique<Running>(options_, loop_, std::move(*socket));
+  return port;
+}
+
+void Server::stop() { running_.reset(); }
+
+}  // namespace vow::http

@@ -1,0 +1,3 @@
+vow_library(rpc
+  SOURCES handler.cc
+  DEPENDS calls network_server)

@@ -1,5 +1,0 @@
-pkg_check_modules(VOW_XXHASH REQUIRED IMPORTED_TARGET libxxhash)
-
-vow_library(base
-  SOURCES check.cc checksum.cc endpoint.cc plant.cc random.cc text.cc units.cc
-  LINKS fmt::fmt PkgConfig::VOW_XXHASH)

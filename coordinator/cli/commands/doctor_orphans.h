@@ -1,0 +1,13 @@
+// vow doctor --orphans
+#pragma once
+
+#include <string>
+
+#include "coordinator/cli/inspect/database_flags.h"
+
+namespace vow::cli {
+
+// Rolls back what `cell` has left. If `cell` is empty, only lists, and changes nothing.
+[[nodiscard]] Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std::string& cell);
+
+}  // namespace vow::cli

@@ -1,0 +1,121 @@
+// vow history
+#include <memory>
+
+#include <fmt/ostream.h>
+
+#include "coordinator/cli/flags.h"
+#include "coordinator/cli/commands/history_query.h"
+#include "coordinator/cli/format/table.h"
+#include "coordinator/cli/commands.h"
+
+namespace vow::cli {
+namespace {
+
+struct HistoryFlags {
+  std::string name;
+  std::string state;
+  std::string resource;
+  std::string text;
+  std::string since;
+  std::string until;
+  std::int32_t limit = 100;
+  bool only_transactions = false;
+  bool only_sagas = false;
+};
+
+std::int64_t moment_of(const char* flag, const std::string& ago) {
+  return static_cast<std::int64_t>(now_ms()) - duration_of(flag, ago).count();
+}
+
+wire::SearchHistory question_of(const HistoryFlags& flags) {
+  wire::SearchHistory about;
+  about.limit = flags.limit;
+  if (!flags.name.empty()) about.__set_name(flags.name);
+  if (!flags.state.empty()) about.__set_state(flags.state);
+  if (!flags.resource.empty()) about.__set_resource(flags.resource);
+  if (!flags.text.empty()) about.__set_text(flags.text);
+  if (!flags.since.empty()) about.since_ms = moment_of("--since", flags.since);
+  if (!flags.until.empty()) about.until_ms = moment_of("--until", flags.until);
+  if (flags.only_sagas != flags.only_transactions)
+    about.__set_kind(flags.only_sagas ? wire::Kind::saga : wire::Kind::transaction);
+  return about;
+}
+
+std::string why_of(const wire::TransactionShown& transaction) {
+  if (!transaction.forced.empty()) {
+    const wire::Forced& forced = transaction.forced.front();
+    return fmt::format("forced by {}: {}", forced.who, forced.why);
+  }
+  return transaction.why.empty() ? transaction.reason : transaction.why;
+}
+
+std::string why_of(const wire::SagaShown& saga) {
+  if (!saga.reason.empty() || saga.attempts.empty()) return saga.reason;
+  const wire::AttemptShown& last = saga.attempts.back();
+  return fmt::format("{}: {}", last.step, last.text);
+}
+
+// The latest first, whether transaction or saga.
+Table table_of(const wire::History& found) {
+  Table table({"ENDED", "WHAT", "ID", "NAME", "STATE", "WHY"});
+  auto transaction = found.transactions.begin();
+  auto saga = found.sagas.begin();
+  while (transaction != found.transactions.end() || saga != found.sagas.end()) {
+    const bool is_saga =
+        transaction == found.transactions.end() ||
+        (saga != found.sagas.end() && (saga->ended_ms == 0 || saga->ended_ms > transaction->ended_ms));
+    if (is_saga) {
+      table.row({saga->ended_ms == 0 ? "" : ago(saga->ended_ms), "saga", saga->saga, saga->name, saga->state,
+                 why_of(*saga)});
+      ++saga;
+    } else {
+      table.row({ago(transaction->ended_ms), "transaction", transaction->xid, transaction->name,
+                 transaction->state, why_of(*transaction)});
+      ++transaction;
+    }
+  }
+  return table;
+}
+
+Exit search(const Context& context, const HistoryFlags& flags) {
+  const Past past = ask_for_past(context.client(), "cannot search the history", question_of(flags));
+  if (context.as_json()) {
+    context.out << to_json(past.found).pretty() << "\n";
+  } else {
+    const Table table = table_of(past.found);
+    context.out << (table.is_empty() ? "Nothing that has ended fits.\n" : table.text(context.colour));
+    if (past.found.since_ms != 0)
+      fmt::print(context.out, "Rollbacks and sagas are kept since {}", ago(past.found.since_ms));
+    if (past.found.since_ms != 0 && past.found.commits_since_ms != 0)
+      fmt::print(context.out, ", commits since {}", ago(past.found.commits_since_ms));
+    if (past.found.since_ms != 0) context.out << ".\n";
+  }
+  for (const std::string& each : past.remarks) fmt::print(context.err, "vow: {}\n", each);
+  return past.remarks.empty() ? Exit::ok : Exit::degraded;
+}
+
+}  // namespace
+
+void add_history(CLI::App& app, Context& context) {
+  const auto flags = std::make_shared<HistoryFlags>();
+  CLI::App* verb = add_verb(app, context, "history",
+                            "What has ended, as all members have it on their disks: transactions and sagas",
+                            "vow history --name order --state rolled_back --since 24h",
+                            [&context, flags] { return search(context, *flags); });
+  add_output_flag(*verb, context);
+  add_at_flag(*verb, context);
+  verb->add_option("--name", flags->name, "only those of this name");
+  verb->add_option(
+      "--state", flags->state,
+      "only those that ended so: committed, rolled_back, forced; sagas: done, compensated, forced");
+  verb->add_option("--resource", flags->resource, "only those with a branch on it, or a step that it does");
+  verb->add_option("--text", flags->text,
+                   "only those in which this occurs: in an error, an input, an output");
+  verb->add_option("--since", flags->since, "only what ended in this time, such as 24h");
+  verb->add_option("--until", flags->until, "only what had ended so long ago");
+  verb->add_option("--limit", flags->limit, "at most so many (100)");
+  verb->add_flag("--transactions", flags->only_transactions, "only transactions");
+  verb->add_flag("--sagas", flags->only_sagas, "only sagas");
+}
+
+}  // namespace vow::cli

@@ -1,0 +1,163 @@
+// vow lock list|run|release
+#include <memory>
+#include <thread>
+
+#include <fmt/ostream.h>
+
+#include "coordinator/cli/flags.h"
+#include "coordinator/cli/commands/lock_run.h"
+#include "coordinator/cli/format/table.h"
+#include "coordinator/cli/commands.h"
+
+#include "vow/client.h"
+
+namespace vow::cli {
+namespace {
+
+// As EX_TEMPFAIL of sysexits.h, and the number after it. Few commands exit with these themselves.
+constexpr auto exit_lock_busy = static_cast<Exit>(75);
+constexpr auto exit_lock_lost = static_cast<Exit>(76);
+
+struct LockFlags {
+  std::string name;
+  std::string wait;
+  std::string lease = "10s";
+  std::string note;
+  bool shared = false;
+  std::uint64_t limit = 100;
+  std::uint64_t token = 0;
+};
+
+std::vector<std::string> lock_row(const std::string& name, const Json& request) {
+  const bool holds = request.number("token") != 0;
+  const std::string owner = request.text("owner");
+  std::string note = request.text("note");
+  if (!request.text("xid").empty()) note = "transaction " + request.text("xid") + " " + note;
+  if (!request.text("revoked").empty()) note = "revoked by " + request.text("revoked");
+  return {name,
+          fmt::format("{}{}", holds ? "held" : "waiting", request.truth("shared") ? ", shared" : ""),
+          (owner.empty() ? "" : owner + " in ") + request.text("process"),
+          ago(static_cast<std::int64_t>(request.number("asked_ms"))),
+          holds ? request.text_or_number("token") : "",
+          note};
+}
+
+Exit list_locks(const Context& context, const LockFlags& flags) {
+  const Json all = context.client()
+                       .get_from_leader("cannot list locks", fmt::format("/v1/locks?limit={}&prefix={}",
+                                                                         flags.limit, escaped(flags.name)))
+                       .json;
+  if (context.as_json()) {
+    context.out << all.pretty() << "\n";
+    return Exit::ok;
+  }
+  Table table({"LOCK", "STATE", "WHO", "ASKED", "TOKEN", "NOTE"});
+  for (const Json& lock : all.list("locks")) {
+    for (const Json& each : lock.list("queue")) table.row(lock_row(lock.text("name"), each));
+    if (const std::uint64_t more = lock.number("left_out"))
+      table.row({lock.text("name"), "", fmt::format("and {} more", more), "", "", ""});
+  }
+  context.out << (table.is_empty() ? "No such lock is held.\n" : table.text(context.colour));
+  if (all.list("locks").size() == flags.limit)
+    context.out << "There may be more: give a prefix, or --limit.\n";
+  return Exit::ok;
+}
+
+Exit revoke_lock(const Context& context, const LockFlags& flags) {
+  JsonObject body = context.word("release a lock");
+  body.set("name", flags.name);
+  body.set("token", flags.token);
+  const Answered answered =
+      context.client().send("cannot release the lock " + flags.name, "POST", "/v1/locks/revoke", body);
+  context.out << (context.as_json() ? answered.json.pretty()
+                                    : "Its holder is being told. The lock is free once the holder has let "
+                                      "go, or after the time of its lease.")
+              << "\n";
+  return Exit::ok;
+}
+
+// A node that has just started may know them only once somebody leads.
+std::vector<std::string> client_addresses(const Context& context, const std::string& what) {
+  for (int attempt = 0; attempt < 200; ++attempt) {
+    std::vector<std::string> all;
+    const Json cluster = context.client().get(what, "/v1/cluster").json;
+    for (const Json& each : cluster.list("members"))
+      if (!each.text("client").empty()) all.push_back(each.text("client"));
+    if (!all.empty() && !cluster.text("leader").empty()) return all;
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  throw CommandFailed({what, "", "no node leads", "See `vow cluster status`.", "VOW-3002"});
+}
+
+Exit run_with_lock(const Context& context, const LockFlags& flags) {
+  if (context.command.empty())
+    throw CommandFailed({"no command is given", "vow lock run", "",
+                         "Write it after two dashes: vow lock run NAME -- COMMAND", "VOW-4005"});
+  const std::string what = "cannot take the lock " + flags.name;
+  lock_options how{
+      .wait = flags.wait.empty() ? std::chrono::milliseconds::max() : duration_of("--wait", flags.wait),
+      .shared = flags.shared,
+      .owner = context.command.front().substr(0, 128),
+      .note = flags.note};
+  client_options options;
+  options.lease = duration_of("--lease", flags.lease);
+  options.coordinators = client_addresses(context, what);
+  try {
+    client of_cell(options);
+    const lock held = of_cell.lock(flags.name, how);
+    // Others can have the lock a tenth of the lease after it is lost here.
+    if (const auto status = run_while_held(held, context.command, context.environment, options.lease / 20))
+      return static_cast<Exit>(*status);
+  } catch (const error& why) {
+    const bool is_busy = dynamic_cast<const lock_timeout*>(&why) != nullptr;
+    throw CommandFailed({what, "", cleaned(why.about().what), why.hint(), why.code()},
+                        is_busy ? exit_lock_busy : Exit::error);
+  }
+  throw CommandFailed({fmt::format("the lock {} was lost while {} ran, which has been ended", flags.name,
+                                   context.command.front()),
+                       "", "the lease was not renewed in time, or an operator has released the lock",
+                       "check how far the command has come before it runs again", "VOW-5043"},
+                      exit_lock_lost);
+}
+
+}  // namespace
+
+void add_locks(CLI::App& app, Context& context) {
+  CLI::App* group = add_group(app, "lock", "Named locks: who holds them, and commands that run under one");
+  const auto flags = std::make_shared<LockFlags>();
+  const auto verb = [&](const char* name, const char* help, const char* example, auto run) {
+    CLI::App* added = add_verb(*group, context, name, help, example,
+                               [&context, flags, run] { return run(context, *flags); });
+    add_at_flag(*added, context);
+    return added;
+  };
+
+  CLI::App* listed = verb("list", "Lists locks, with those who hold them and those who wait",
+                          "vow lock list account/", list_locks);
+  listed->add_option("prefix", flags->name, "only those whose names begin so")->option_text("PREFIX");
+  listed->add_option("--limit", flags->limit, "at most so many (100)");
+  add_output_flag(*listed, context);
+
+  CLI::App* run =
+      verb("run", "Runs a command while it holds a lock, and ends the command if the lock is lost",
+           "vow lock run backup --wait 0s -- ./backup.sh", run_with_lock);
+  run->add_option("name", flags->name,
+                  "the lock. The command finds VOW_LOCK and VOW_LOCK_TOKEN in its environment. Its exit "
+                  "status is passed on; 75: others held the lock, 76: the lock was lost")
+      ->required()
+      ->option_text("NAME -- COMMAND...");
+  run->add_option("--wait", flags->wait, "gives up after so long (never)");
+  run->add_flag("--shared", flags->shared, "others who ask for it shared may hold it too");
+  run->add_option("--lease", flags->lease,
+                  "the lock is lost after so long without an answer of the cluster (10s)");
+  run->add_option("--note", flags->note, "what it is for, as `vow lock list` shows");
+
+  CLI::App* released = verb("release", "Takes a lock away from its holder",
+                            "vow lock release backup --reason 'it hangs'", revoke_lock);
+  released->add_option("name", flags->name, "the lock")->required()->option_text("NAME");
+  released->add_option("--token", flags->token, "only if it is still held under this token");
+  add_reason_flag(*released, context);
+  add_output_flag(*released, context);
+}
+
+}  // namespace vow::cli

@@ -1,0 +1,44 @@
+#include "coordinator/cli/format/table.h"
+
+#include <algorithm>
+
+namespace vow::cli {
+namespace {
+
+// As many columns as characters; bytes that continue one in UTF-8 take none.
+std::size_t width_of(std::string_view text) {
+  return static_cast<std::size_t>(std::count_if(
+      text.begin(), text.end(), [](char c) { return (static_cast<unsigned char>(c) & 0xc0) != 0x80; }));
+}
+
+}  // namespace
+
+std::string cleaned(std::string_view text) {
+  std::string clean(text);
+  std::replace_if(
+      clean.begin(), clean.end(),
+      [](char c) { return static_cast<unsigned char>(c) < 0x20 || static_cast<unsigned char>(c) == 0x7f; },
+      ' ');
+  return clean;
+}
+
+std::string Table::text(bool colour) const {
+  std::vector<std::size_t> widths(rows_.front().size());
+  for (const auto& row : rows_) {
+    for (std::size_t i = 0; i < widths.size(); ++i) widths[i] = std::max(widths[i], width_of(row[i]));
+  }
+  std::string text;
+  for (const auto& row : rows_) {
+    std::string line;
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      line += cleaned(row[i]);
+      line.append(widths[i] - width_of(row[i]) + 2, ' ');
+    }
+    line.erase(line.find_last_not_of(' ') + 1);
+    const bool is_head = colour && &row == &rows_.front();
+    text += (is_head ? "\x1b[1m" + line + "\x1b[0m" : line) + "\n";
+  }
+  return text;
+}
+
+}  // namespace vow::cli

@@ -1,0 +1,140 @@
+#include "coordinator/cluster/peers/service.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "coordinator/common/base/limits.h"
+
+namespace vow::peers {
+
+using wire::peer::Verdict;
+
+PeerService::PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process)
+    : self_(self), process_(process), log_(std::move(log)) {}
+
+void PeerService::set_discovery_answer(wire::peer::DiscoveryAnswer answer) {
+  const std::lock_guard lock(mutex_);
+  discovery_answer_ = std::move(answer);
+}
+
+void PeerService::start_delivery(PeerLinks& links, Deliver deliver) {
+  const std::lock_guard lock(delivery_);
+  links_ = &links;
+  deliver_ = std::move(deliver);
+}
+
+void PeerService::stop_delivery() {
+  const std::lock_guard lock(delivery_);
+  links_ = nullptr;
+  deliver_ = nullptr;
+}
+
+std::optional<FrameHeader> PeerService::invitation() const {
+  const std::lock_guard lock(mutex_);
+  return invitation_;
+}
+
+PeerService::Figures PeerService::figures() const {
+  const std::lock_guard lock(mutex_);
+  return figures_;
+}
+
+void PeerService::discover(std::function<void(const wire::peer::DiscoveryAnswer&)> answer) {
+  wire::peer::DiscoveryAnswer said;
+  {
+    const std::lock_guard lock(mutex_);
+    said = discovery_answer_;
+  }
+  answer(said);
+}
+
+void PeerService::deliver(std::function<void(const wire::peer::Delivered&)> answer,
+                          const std::string& frame) {
+  wire::peer::Delivered delivered;
+  const PeerLinks::Admission admission = take(frame);
+  delivered.verdict = admission.verdict;
+  delivered.node = static_cast<std::int64_t>(self_.value());
+  if (process_ != 0) delivered.__set_process(static_cast<std::int64_t>(process_));
+  if (!admission.other.empty()) delivered.__set_other(admission.other);
+  {
+    const std::lock_guard lock(mutex_);
+    ++figures_.frames;
+    figures_.bytes += frame.size();
+    figures_.refused += delivered.verdict == Verdict::taken ? 0 : 1;
+  }
+  answer(delivered);
+}
+
+PeerLinks::Admission PeerService::take(const std::string& frame) {
+  auto reader = FrameReader::open(frame);
+  if (!reader) {
+    complain(reader.error());
+    return {Verdict::damaged};
+  }
+  const FrameHeader& header = reader->header();
+  if (header.to != self_) {
+    complain(
+        fmt::format("node {} at '{}' has sent this node ({}) a message for node {}: correct that member's "
+                    "peer address, or let the right node listen here",
+                    header.from.value(), header.address, self_.value(), header.to.value()));
+    return {Verdict::wrong_receiver};
+  }
+  if (header.from == self_) {
+    // This process has called itself: it has another address than its cell knows, and both lead here.
+    if (process_ != 0 && header.process == process_) return {};
+    complain(fmt::format(
+        "a node at '{}' has this node's id ({}): its disk is a copy of this node's disk, or the other way "
+        "round; stop the one that is refused, and add it as a new member with an empty data directory "
+        "(VOW-1013)",
+        header.address, self_.value()));
+    return {Verdict::wrong_receiver};
+  }
+  const std::shared_lock lock(delivery_);
+  if (links_ == nullptr) {
+    const std::lock_guard figures_lock(mutex_);
+    invitation_ = header;
+    return {Verdict::not_ready};
+  }
+  const PeerLinks::Admission admission = links_->heard_from(header);
+  if (admission.verdict == Verdict::wrong_cell) {
+    complain(
+        fmt::format("node {} at '{}' is a member of cell {}, this node of cell {}: one of the two has a "
+                    "wrong peer address in its configuration",
+                    header.from.value(), header.address, header.cell.value(), links_->cell().value()));
+  }
+  if (admission.verdict != Verdict::taken) return admission;
+  if (!admission.with_messages) return {reader->next() ? Verdict::not_ready : Verdict::taken};
+  return {take_from(*reader)};
+}
+
+Verdict::type PeerService::take_from(FrameReader& reader) {
+  std::vector<node::PeerMessage> messages;
+  while (auto message = reader.next()) messages.push_back(*std::move(message));
+  const std::size_t count = messages.size();
+  const bool taken = messages.empty() || deliver_(std::move(messages));
+  if (reader.damaged()) {
+    complain(fmt::format("a frame from node {} at '{}' was damaged on its way", reader.header().from.value(),
+                         reader.header().address));
+    return Verdict::damaged;
+  }
+  if (!taken) return Verdict::not_ready;
+  const std::lock_guard lock(mutex_);
+  figures_.messages += count;
+  return Verdict::taken;
+}
+
+void PeerService::complain(const std::string& what) { log_("refused a peer's frame: " + what); }
+
+network::ServerOptions peer_server_options() {
+  network::ServerOptions options;
+  options.thread_name = "vow-peer-in";
+  options.frame_bytes_max = peer_frame_bytes_max + 1024;
+  options.string_bytes_max = peer_frame_bytes_max;
+  options.container_elements_max = 2 * limits::members_max;
+  options.connections_max = 256;
+  options.calls_in_flight_max = 256;
+  return options;
+}
+
+}  // namespace vow::peers

@@ -1,0 +1,103 @@
+#include "coordinator/common/base/strings.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
+#include <numeric>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace vow {
+namespace {
+
+constexpr std::string_view replacement = "\xef\xbf\xbd";
+
+// The bytes of the character that `text` begins with; 0 if it begins with none.
+std::size_t utf8_size(std::string_view text) {
+  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
+  const unsigned char first = byte(0);
+  if (first < 0x80) return 1;
+  const std::size_t size = first >= 0xc2 && first <= 0xdf   ? 2
+                           : first >= 0xe0 && first <= 0xef ? 3
+                           : first >= 0xf0 && first <= 0xf4 ? 4
+                                                            : 0;
+  if (size == 0 || text.size() < size) return 0;
+  for (std::size_t i = 1; i < size; ++i) {
+    if ((byte(i) & 0xc0) != 0x80) return 0;
+  }
+  // Overlong forms, surrogates, and beyond U+10FFFF.
+  const bool is_wrong = (first == 0xe0 && byte(1) < 0xa0) || (first == 0xed && byte(1) > 0x9f) ||
+                        (first == 0xf0 && byte(1) < 0x90) || (first == 0xf4 && byte(1) > 0x8f);
+  return is_wrong ? 0 : size;
+}
+
+}  // namespace
+
+std::string as_utf8(std::string_view text) {
+  std::string out;
+  out.reserve(text.size());
+  while (!text.empty()) {
+    const std::size_t size = utf8_size(text);
+    out += size == 0 ? replacement : text.substr(0, size);
+    text.remove_prefix(std::max<std::size_t>(size, 1));
+  }
+  return out;
+}
+
+bool is_printable(std::string_view text) {
+  return std::none_of(text.begin(), text.end(),
+                      [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; });
+}
+
+std::string quoted(std::string_view text) {
+  constexpr std::size_t shown_max = 60;
+  const bool is_cut = text.size() > shown_max;
+  std::string shown(text.substr(0, shown_max));
+  for (char& c : shown) {
+    if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) c = '?';
+  }
+  return fmt::format("\"{}{}\"", as_utf8(shown), is_cut ? "…" : "");
+}
+
+std::optional<std::uint64_t> parse_number(std::string_view text) {
+  std::uint64_t number = 0;
+  const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), number);
+  return problem == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+}
+
+std::size_t edits_between(std::string_view a, std::string_view b) {
+  std::vector<std::size_t> row(b.size() + 1);
+  std::iota(row.begin(), row.end(), std::size_t{0});
+  for (std::size_t i = 1; i <= a.size(); ++i) {
+    std::size_t diagonal = std::exchange(row[0], i);
+    for (std::size_t j = 1; j <= b.size(); ++j) {
+      const std::size_t replaced = diagonal + (a[i - 1] == b[j - 1] ? 0 : 1);
+      diagonal = std::exchange(row[j], std::min({row[j] + 1, row[j - 1] + 1, replaced}));
+    }
+  }
+  return row.back();
+}
+
+std::optional<std::string> nearest(std::string_view word, const std::vector<std::string>& known) {
+  constexpr std::size_t word_size_max = 64;  // nobody meant anything longer
+  if (word.size() > word_size_max) return std::nullopt;
+  std::optional<std::string> best;
+  std::size_t best_edits = std::max<std::size_t>(2, word.size() / 3) + 1;
+  for (const std::string& candidate : known) {
+    const std::size_t edits = edits_between(word, candidate);
+    if (edits >= best_edits || edits >= candidate.size()) continue;
+    best_edits = edits;
+    best = candidate;
+  }
+  return best;
+}
+
+std::string no_such(std::string_view kind, std::string_view word, const std::vector<std::string>& known) {
+  const std::string begins = fmt::format("there is no {} {}", kind, quoted(word));
+  if (const auto meant = nearest(word, known)) return fmt::format("{}; did you mean \"{}\"?", begins, *meant);
+  if (known.empty()) return fmt::format("{}; none is expected here", begins);
+  return fmt::format("{}; expected are {}", begins, fmt::join(known, ", "));
+}
+
+}  // namespace vow

@@ -1,0 +1,24 @@
+// Durations and sizes as people write them: `250ms`, `10s`, `2m`, `24h`; `512`, `64MB` (10^6), `1GiB` (2^30).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "coordinator/common/base/strings.h"
+
+namespace vow {
+
+// A number needs its unit, but for 0.
+[[nodiscard]] std::optional<std::uint64_t> parse_duration_ms(std::string_view text);
+[[nodiscard]] std::optional<std::uint64_t> parse_size_bytes(std::string_view text);
+
+// In the largest unit that is exact; reading the text back gives the same number.
+[[nodiscard]] std::string format_duration(std::uint64_t ms);
+[[nodiscard]] std::string format_size(std::uint64_t bytes);
+
+// For people, rounded: `3.4s`, `2m 10s`.
+[[nodiscard]] std::string about(std::uint64_t ms);
+
+}  // namespace vow

@@ -1,0 +1,81 @@
+// Calls that wait for their answers, by seqid.
+//
+// They are in a ring, which is indexed by the seqid's low bits. A call that waits long, such as a poll, keeps
+// its place: seqids that would fall on it are skipped. The ring doubles when it is half full.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "coordinator/common/rpc/caller.h"
+
+namespace vow::rpc {
+
+struct PendingCall {
+  std::int32_t seqid = 0;
+  std::uint64_t deadline_ms = 0;
+  std::uint64_t position = 0;  // of its frame, in the stream of all bytes for this connection
+  CallDone done;               // empty: the place is free
+};
+
+class PendingCalls {
+ public:
+  PendingCalls() : ring_(16) {}
+
+  // Returns the call's seqid.
+  std::int32_t add(std::uint64_t deadline_ms, std::uint64_t position, CallDone done) {
+    if (2 * count_ >= ring_.size()) grow();
+    while (place(next_).done) advance();
+    const std::int32_t seqid = next_;
+    place(seqid) = {seqid, deadline_ms, position, std::move(done)};
+    ++count_;
+    advance();
+    return seqid;
+  }
+  // None if the call has already been answered or given up, or never existed.
+  [[nodiscard]] std::optional<PendingCall> take(std::int32_t seqid) {
+    PendingCall& call = place(seqid);
+    if (!call.done || call.seqid != seqid) return std::nullopt;
+    --count_;
+    return std::exchange(call, {});
+  }
+  // Takes the calls for which `is_due` holds, in no particular order.
+  template <class IsDue>
+  [[nodiscard]] std::vector<PendingCall> take_if(IsDue is_due) {
+    std::vector<PendingCall> taken;
+    for (PendingCall& call : ring_)
+      if (call.done && is_due(call)) taken.push_back(std::exchange(call, {}));
+    count_ -= taken.size();
+    return taken;
+  }
+  [[nodiscard]] std::optional<std::uint64_t> earliest_deadline_ms() const {
+    std::optional<std::uint64_t> earliest;
+    for (const PendingCall& call : ring_)
+      if (call.done && (!earliest || call.deadline_ms < *earliest)) earliest = call.deadline_ms;
+    return earliest;
+  }
+  [[nodiscard]] std::size_t size() const { return count_; }
+
+ private:
+  PendingCall& place(std::int32_t seqid) {
+    return ring_[static_cast<std::uint32_t>(seqid) & (ring_.size() - 1)];
+  }
+  // Wraps around from the largest seqid to 0. Seqids of calls that still wait by then are skipped.
+  void advance() { next_ = next_ == INT32_MAX ? 0 : next_ + 1; }
+  // Calls that had different places in the small ring also have different places in the large one.
+  void grow() {
+    std::vector<PendingCall> old(2 * ring_.size());
+    old.swap(ring_);
+    for (PendingCall& call : old)
+      if (call.done) place(call.seqid) = std::move(call);
+  }
+
+  std::vector<PendingCall> ring_;
+  std::size_t count_ = 0;
+  std::int32_t next_ = 1;
+};
+
+}  // namespace vow::rpc

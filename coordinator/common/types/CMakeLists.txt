@@ -1,0 +1,3 @@
+vow_library(types
+  SOURCES verdict.cc xid.cc
+  DEPENDS base)

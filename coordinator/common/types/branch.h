@@ -1,0 +1,68 @@
+// The name of one branch of a transaction, and of one preparation of it.
+#pragma once
+
+#include <array>
+#include <compare>
+#include <cstdint>
+#include <cstring>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "coordinator/common/base/ids.h"
+
+namespace vow::txn {
+
+// One to ten characters of [0-9a-z_-]. A repeated request gives its branch the same name again. It is short
+// because `vow.<xid>.<branch>.<nonce>` must fit the 64 bytes that databases allow for a prepared transaction.
+class BranchName {
+ public:
+  static constexpr std::size_t size_max = 10;
+
+  BranchName() = default;
+  [[nodiscard]] static std::optional<BranchName> from(std::string_view text) {
+    if (text.empty() || text.size() > size_max) return std::nullopt;
+    BranchName name;
+    for (std::size_t i = 0; i < text.size(); ++i) {
+      const char c = text[i];
+      const bool allowed = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || c == '_' || c == '-';
+      if (!allowed) return std::nullopt;
+      name.text_[i] = c;
+    }
+    name.size_ = static_cast<std::uint8_t>(text.size());
+    return name;
+  }
+
+  [[nodiscard]] std::string_view view() const { return {text_.data(), size_}; }
+  // "-0_12": it stands for a step of a saga, and no branch may have it.
+  [[nodiscard]] bool is_saga_step() const {
+    return view().starts_with('-') && view().find('_') != std::string_view::npos;
+  }
+  bool operator==(const BranchName&) const = default;
+  auto operator<=>(const BranchName&) const = default;
+
+ private:
+  std::array<char, size_max> text_{};
+  std::uint8_t size_ = 0;
+};
+
+// A number that differs for each preparation of a branch, so that a late duplicate of a request has another
+// one. It has 40 bits and is never 0.
+using Nonce = Number<struct NonceKind>;
+inline constexpr std::uint64_t nonce_max = (1ull << 40) - 1;
+
+// Stands for the name of a database or service. On one node, the number means the same name for as long as it
+// is in use.
+enum class ResourceNumber : std::uint32_t {};
+inline constexpr std::size_t resource_name_size_max = 64;
+
+// Exactly one preparation of one branch. A commit request names these, and a decision commits them.
+struct Preparation {
+  BranchName branch;
+  Nonce nonce;
+
+  bool operator==(const Preparation&) const = default;
+  auto operator<=>(const Preparation&) const = default;
+};
+
+}  // namespace vow::txn

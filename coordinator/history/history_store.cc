@@ -1,0 +1,325 @@
+#include "coordinator/history/history_store.h"
+
+#include <algorithm>
+#include <condition_variable>
+#include <deque>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <pthread.h>
+
+#include "coordinator/common/base/bytes.h"
+#include "coordinator/history/entries.h"
+#include "coordinator/history/files.h"
+#include "coordinator/history/search.h"
+
+namespace vow::history {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+// What waits to be written. It is written before its time once there is much, and dropped if there is far too much.
+constexpr std::size_t much_bytes = 256u << 10;
+constexpr std::size_t most_bytes = 64u << 20;
+// So that a restart can tell that nothing is missing, a quiet node says now and then how far it is.
+constexpr std::uint64_t progress_ms = 60'000;
+
+// Entries that are not written yet.
+struct Series {
+  std::string entries;
+  std::uint64_t first_ms = 0;
+  std::uint64_t last_ms = 0;
+
+  void add(const Entry& entry) {
+    first_ms = entries.empty() ? entry.at_ms : std::min(first_ms, entry.at_ms);
+    last_ms = entries.empty() ? entry.at_ms : std::max(last_ms, entry.at_ms);
+    append(entries, entry);
+  }
+};
+
+struct Waiting {
+  Series commits;
+  Series others;
+  Index applied;
+  std::uint64_t applied_ms = 0;
+
+  [[nodiscard]] std::size_t bytes() const { return commits.entries.size() + others.entries.size(); }
+};
+
+struct Question {
+  wire::SearchHistory about;
+  dispatch::HistoryDone done;
+};
+// More are refused: each may take a while.
+constexpr std::size_t questions_max = 8;
+
+}  // namespace
+
+class Keeper::Worker {
+ public:
+  Worker(Options options, std::unique_ptr<storage::Disk> disk, dispatch::Loop& loop)
+      : options_(std::move(options)), disk_(std::move(disk)), loop_(loop) {
+    commits_ = open("commits", options_.bytes_max / 2);
+    others_ = open("others", options_.bytes_max / 2);
+    if (commits_) commits_kept_ = commits_->applied();
+    if (others_) others_kept_ = others_->applied();
+    waiting_.applied = std::max(commits_kept_, others_kept_);
+    for (const auto* series : {&commits_, &others_})
+      if (*series) waiting_.applied_ms = std::max(waiting_.applied_ms, (*series)->last_ms());
+    thread_ = std::thread([this] { run(); });
+    pthread_setname_np(thread_.native_handle(), "vow-history");
+  }
+  ~Worker() {
+    {
+      const std::lock_guard lock(mutex_);
+      stopping_ = true;
+    }
+    wake_.notify_one();
+    thread_.join();
+  }
+  Worker(const Worker&) = delete;
+  Worker& operator=(const Worker&) = delete;
+
+  void applied(Index entry, std::uint64_t at_ms) {
+    const std::lock_guard lock(mutex_);
+    has_come_to(entry, at_ms);
+  }
+  void committed(Index entry, const Entry& about) {
+    if (entry > commits_kept_) tell(entry, about, &Waiting::commits);
+  }
+  void happened(Index entry, const Entry& about) {
+    if (entry > others_kept_) tell(entry, about, &Waiting::others);
+  }
+  // What is in no log.
+  void known(const Entry& about) { tell({}, about, &Waiting::others); }
+  void skipped_to(Index entry, std::uint64_t at_ms) {
+    const std::lock_guard lock(mutex_);
+    if (entry <= waiting_.applied.next()) return;
+    if (!waiting_.applied.is_zero()) add_gap(waiting_.applied_ms, at_ms, false);
+    has_come_to(entry, at_ms);
+  }
+  // Called on the loop.
+  void ask(Question question) {
+    {
+      const std::lock_guard lock(mutex_);
+      if (questions_.size() < questions_max) {
+        questions_.push_back(std::move(question));
+        wake_.notify_one();
+        return;
+      }
+    }
+    question.done(Failure{dispatch::Problem{dispatch::Problem::Code::overloaded,
+                                            "others search the history of this node already: try again later",
+                                            {}}});
+  }
+
+ private:
+  std::optional<Files> open(const char* name, std::uint64_t bytes_max) {
+    auto opened = Files::open(*disk_, {.name = name, .bytes_max = bytes_max});
+    if (opened) return *std::move(opened);
+    options_.warn(
+        fmt::format("no history is kept: {}. Nothing else depends on it. Its directory may be "
+                    "emptied while this node is stopped",
+                    opened.error().what));
+    return std::nullopt;
+  }
+
+  void tell(Index entry, const Entry& about, Series Waiting::*series) {
+    const std::lock_guard lock(mutex_);
+    if (!entry.is_zero()) has_come_to(entry, about.at_ms);
+    if (!has_room(about.at_ms)) return;
+    (waiting_.*series).add(about);
+    look_at_size();
+  }
+
+  // --- with the lock
+
+  void has_come_to(Index entry, std::uint64_t at_ms) {
+    waiting_.applied = std::max(waiting_.applied, entry);
+    waiting_.applied_ms = at_ms;
+    if (at_ms < progress_from_ms_ + progress_ms) return;
+    progress_from_ms_ = at_ms;
+    look_at_size();
+  }
+  [[nodiscard]] bool has_room(std::uint64_t at_ms) {
+    if (waiting_.bytes() < most_bytes) return true;
+    if (!dropping_since_ms_) dropping_since_ms_ = at_ms;
+    return false;
+  }
+  // Its block counts as being as old as it is, so that it is found.
+  void add_gap(std::uint64_t from_ms, std::uint64_t to_ms, bool is_lost) {
+    ByteWriter gap;
+    gap.u64(from_ms);
+    gap.u8(is_lost ? 1 : 0);
+    waiting_.others.add({Kind::gap, to_ms, gap.view()});
+    waiting_.others.first_ms = std::min(waiting_.others.first_ms, from_ms);
+  }
+  void look_at_size() {
+    // The thread sleeps until there is something, and then until it is time to write.
+    const bool is_first = !std::exchange(has_news_, true);
+    const bool is_much = waiting_.bytes() >= much_bytes && !std::exchange(is_much_, true);
+    if (is_first || is_much) wake_.notify_one();
+  }
+
+  // --- on the thread
+
+  void run() {
+    std::unique_lock lock(mutex_);
+    while (true) {
+      const auto is_asked = [this] { return stopping_ || !questions_.empty(); };
+      wake_.wait(lock, [&] { return is_asked() || has_news_; });
+      wake_.wait_for(lock, options_.write_after, [&] { return is_asked() || is_much_; });
+      const bool ends = stopping_;
+      if (const auto since = std::exchange(dropping_since_ms_, std::nullopt))
+        add_gap(*since, waiting_.applied_ms, true);
+      Waiting waiting = std::exchange(waiting_, {});
+      waiting_.applied = waiting.applied;
+      waiting_.applied_ms = waiting.applied_ms;
+      // One at a time, so that writing goes on.
+      std::optional<Question> question;
+      if (!ends && !questions_.empty()) {
+        question = std::move(questions_.front());
+        questions_.pop_front();
+      }
+      has_news_ = is_much_ = false;
+      lock.unlock();
+      // More commands of the last entry may follow. If they do not, it is kept again, which does no harm.
+      if (!ends) waiting.applied = waiting.applied.prev();
+      write(waiting, ends);
+      if (question) answer(*question);
+      lock.lock();
+      if (ends) return;
+    }
+  }
+
+  void write(Waiting& all, bool ends) {
+    const bool has_commits = !all.commits.entries.empty();
+    if (has_commits && commits_) append_to(*commits_, all.applied, std::move(all.commits));
+    if (!others_) return;
+    const bool has_others = !all.others.entries.empty();
+    const bool has_come_further =
+        all.applied > others_->applied() && (ends || all.applied_ms >= others_->last_ms() + progress_ms);
+    if (!has_others && !has_come_further) return;
+    if (!has_others) all.others.first_ms = all.others.last_ms = all.applied_ms;
+    append_to(*others_, all.applied, std::move(all.others));
+  }
+
+  void append_to(Files& files, Index applied, Series series) {
+    const Block block{applied, series.first_ms, series.last_ms, std::move(series.entries)};
+    auto done = files.append(block);
+    if (done) done = files.remove_before(block.last_ms - std::min(block.last_ms, options_.keep_ms));
+    const bool works = done.ok();
+    if (!works && std::exchange(works_, false))
+      options_.warn(
+          fmt::format("the history cannot be written, and has gaps from now on: {}", done.error().what));
+    if (works) works_ = true;
+    if (works) return;
+    const std::lock_guard lock(mutex_);
+    add_gap(block.first_ms, block.last_ms, true);
+  }
+
+  void answer(const Question& question) {
+    Search search(question.about);
+    wire::History found;
+    const auto has_looked_back_to = [&](std::uint64_t ms) {
+      found.looked_back_to_ms = std::max(found.looked_back_to_ms, static_cast<std::int64_t>(ms));
+    };
+    for (const auto series : {Search::Series::others, Search::Series::commits}) {
+      const std::optional<Files>& files = series == Search::Series::commits ? commits_ : others_;
+      if (!files) continue;
+      const auto since_ms = static_cast<std::int64_t>(files->first_ms());
+      (series == Search::Series::commits ? found.commits_since_ms : found.since_ms) = since_ms;
+      const Search::Span span = search.begin(series);
+      if (span.since_ms > span.until_ms) continue;
+      const Clock::time_point until = Clock::now() + options_.search_max;
+      const auto look = [&](std::uint64_t first_ms, std::string_view entries) {
+        const bool goes_on = search.look_at(entries);
+        if (goes_on && Clock::now() < until) return true;
+        has_looked_back_to(goes_on ? first_ms : search.reached_ms());
+        return false;
+      };
+      const auto read = files->read_back(span.since_ms, span.until_ms, look);
+      if (!read) options_.warn(fmt::format("the history cannot be read: {}", read.error().what));
+    }
+    search.move_to(found);
+    tell(question.done, std::move(found));
+  }
+
+  void tell(const dispatch::HistoryDone& done, wire::History found) {
+    const auto all = std::make_shared<wire::History>(std::move(found));
+    while (!loop_.post([done, all](dispatch::Coordinator&) { done(std::move(*all)); })) {
+      {
+        const std::lock_guard lock(mutex_);
+        if (stopping_) return;
+      }
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+  }
+
+  const Options options_;
+  const std::unique_ptr<storage::Disk> disk_;
+  dispatch::Loop& loop_;
+  // What was kept before this process began: the log tells it again.
+  Index commits_kept_;
+  Index others_kept_;
+  // The thread's own.
+  std::optional<Files> commits_;
+  std::optional<Files> others_;
+  bool works_ = true;
+
+  std::mutex mutex_;  // guards the rest
+  std::condition_variable wake_;
+  Waiting waiting_;
+  std::deque<Question> questions_;
+  std::optional<std::uint64_t> dropping_since_ms_;
+  std::uint64_t progress_from_ms_ = 0;
+  bool has_news_ = false;
+  bool is_much_ = false;
+  bool stopping_ = false;
+  std::thread thread_;
+};
+
+Keeper::Keeper(Options options, std::unique_ptr<storage::Disk> disk, dispatch::Loop& loop)
+    : worker_(std::make_unique<Worker>(std::move(options), std::move(disk), loop)) {}
+Keeper::~Keeper() = default;
+
+void Keeper::applied(Index entry, std::uint64_t at_ms, const machine::Command& command,
+                     std::string_view bytes) {
+  const auto* const with = std::get_if<machine::DecideWith>(&command);
+  if (with != nullptr && (with->step || !with->sagas.empty())) {
+    // Sagas are kept when they have ended.
+    const std::string alone = machine::encode(machine::DecideWith{with->decide, with->name, {}});
+    worker_->committed(entry, {Kind::command, at_ms, alone});
+  } else if (with != nullptr || std::holds_alternative<txn::Decide>(command)) {
+    worker_->committed(entry, {Kind::command, at_ms, bytes});
+  } else if (std::holds_alternative<txn::Force>(command)) {
+    worker_->happened(entry, {Kind::command, at_ms, bytes});
+  } else {
+    worker_->applied(entry, at_ms);
+  }
+}
+
+void Keeper::ended(Index entry, const dispatch::RecentSagas::Ended& saga) {
+  worker_->happened(entry, {Kind::saga, saga.at_ms, bytes_of(saga)});
+}
+
+void Keeper::skipped_to(Index entry, std::uint64_t at_ms) { worker_->skipped_to(entry, at_ms); }
+
+void Keeper::rolled_back(const dispatch::RecentTransactions::Ended& transaction) {
+  worker_->known({Kind::rollback, transaction.at_ms, bytes_of(transaction)});
+}
+
+void Keeper::attempted(const sagas::SagaId& saga, const std::string& name,
+                       const wire::AttemptShown& attempt) {
+  worker_->known({Kind::attempt, static_cast<std::uint64_t>(attempt.at_ms), bytes_of(saga, name, attempt)});
+}
+
+void Keeper::search(const wire::SearchHistory& about, dispatch::HistoryDone done) {
+  worker_->ask({about, std::move(done)});
+}
+
+}  // namespace vow::history

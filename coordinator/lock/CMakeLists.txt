@@ -1,3 +1,0 @@
-vow_library(lock
-  SOURCES deadlock.cc leases.cc locks.cc
-  DEPENDS base txn)

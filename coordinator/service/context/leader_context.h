@@ -1,0 +1,92 @@
+// What the parts of a leader share: the term and its clock, the replicated state, the delivery of work to
+// participants, and the way to have something replicated.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coordinator/common/base/bug_injection.h"
+#include "coordinator/service/delivery/delivery.h"
+#include "coordinator/service/types/history_sink.h"
+#include "coordinator/state/machine/machine.h"
+#include "coordinator/state/txn/term_clock.h"
+
+namespace vow::dispatch {
+
+class LeaderContext {
+ public:
+  // Has the command replicated. Leader::applied() is called when that is done. Leader::refused() is called if
+  // it certainly will not be done, and this node still leads.
+  using Propose = std::function<void(Payload command)>;
+
+  LeaderContext(Term leads_in, txn::Moment now, const machine::Machine& state, const DeliveryOptions& options,
+                Propose propose, Random random, History& keeper)
+      : term(leads_in),
+        machine(state),
+        history(keeper),
+        delivery(options, random),
+        propose_(std::move(propose)),
+        now_(now),
+        clock_(now, state.decisions().time_ms()) {}
+
+  const Term term;
+  const machine::Machine& machine;
+  History& history;
+  Delivery delivery;
+
+  // --- time
+  void now(txn::Moment now) { now_ = now; }
+  [[nodiscard]] std::uint64_t monotonic_ms() const { return now_.monotonic_ms; }
+  // The time of the term's clock. It never goes back, and continues where the last term's clock ended.
+  [[nodiscard]] std::uint64_t clock_ms() const {
+    if (VOW_PLANTED(wall_clock_for_term_clock)) return now_.wall_ms;
+    return clock_.now_ms(now_.monotonic_ms);
+  }
+  [[nodiscard]] bool clock_is_off() const { return clock_.is_off(now_); }
+
+  // --- what is to be replicated
+  void propose(const machine::Command& command) { propose(Payload(machine::encode(command))); }
+  void propose(Payload command) {
+    has_proposed_ = true;
+    propose_(std::move(command));
+  }
+  // The node had no room for the command. It is proposed again later.
+  void refused(Payload command) { refused_.push_back(std::move(command)); }
+  void propose_refused() {
+    for (Payload& command : std::exchange(refused_, {})) propose(std::move(command));
+  }
+  // Whether something was proposed since the last call.
+  [[nodiscard]] bool has_proposed() { return std::exchange(has_proposed_, false); }
+
+  // --- sessions have numbers that are unique within the term
+  [[nodiscard]] bool has_session_number_left() const { return last_session_ < txn::Xid::session_max; }
+  [[nodiscard]] std::uint32_t sessions_opened() const { return last_session_; }
+  [[nodiscard]] txn::SessionNumber next_session() { return txn::SessionNumber(++last_session_); }
+  // The session's number as delivery knows it; 0 if the session is of another term.
+  [[nodiscard]] txn::SessionNumber here(txn::SessionNumber session) const {
+    return txn::term_of(session) == term ? txn::SessionNumber(txn::nth_of(session)) : txn::SessionNumber();
+  }
+
+  // --- requests that were refused for want of room, by the setting of the limit
+  using Refusals = std::map<std::string, std::uint64_t, std::less<>>;
+  void count_refusal(std::string_view setting) { ++refusals_[std::string(setting)]; }
+  [[nodiscard]] const Refusals& refusals() const { return refusals_; }
+
+ private:
+  Propose propose_;
+  txn::Moment now_;
+  txn::TermClock clock_;
+  std::vector<Payload> refused_;
+  bool has_proposed_ = false;
+  std::uint32_t last_session_ = 0;
+  Refusals refusals_{
+      {"delivery.backlog_max", 0},         {"sagas.bytes_max", 0},       {"sessions.max", 0},
+      {"transactions.decisions_max", 0},   {"transactions.open_max", 0}, {"transactions.resources_max", 0},
+      {"transactions.undelivered_max", 0}, {"locks.leases_max", 0},      {"locks.requests_max", 0},
+  };
+};
+
+}  // namespace vow::dispatch

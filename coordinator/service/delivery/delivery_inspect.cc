@@ -1,0 +1,193 @@
+// What people may see of a delivery, and what must hold in it.
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <span>
+
+#include "coordinator/service/delivery/delivery.h"
+
+namespace vow::dispatch {
+
+std::optional<Delivery::Progress> Delivery::for_branch(const txn::Xid& xid,
+                                                       const txn::Preparation& preparation) const {
+  const Slot slot = table_.find(xid, preparation);
+  if (slot == no_slot) return std::nullopt;
+  const Undelivered& record = table_[slot];
+  Progress progress{.place = record.place,
+                    .action = record.action,
+                    .attempts = record.attempts,
+                    .last_error = record.error ? *record.error : "",
+                    .next_attempt_in_ms = 0,
+                    .session = {}};
+  if (record.place == Place::backing_off)
+    progress.next_attempt_in_ms = record.when_ms - std::min(record.when_ms, now_ms_);
+  if (record.place == Place::queued || record.place == Place::in_flight) {
+    progress.session = txn::SessionNumber(record.holder);
+  }
+  return progress;
+}
+
+std::string Delivery::process_of(txn::SessionNumber number) const {
+  const Session* const session = sessions_.find(number);
+  return session == nullptr ? std::string() : session->process;
+}
+
+std::size_t Delivery::instances_of(const std::string& name) const {
+  const auto number = resources_.find(name);
+  return number ? resources_[*number].instances.size() : 0;
+}
+
+std::size_t Delivery::served_count_with(const std::vector<Served>& serves) const {
+  return served_ +
+         static_cast<std::size_t>(std::count_if(serves.begin(), serves.end(), [&](const Served& served) {
+           return instances_of(served.resource) == 0;
+         }));
+}
+
+std::vector<SessionShown> Delivery::sessions(std::uint64_t now_ms) const {
+  now_ms = std::max(now_ms, now_ms_);
+  std::vector<const Session*> all;
+  for (const auto& [number, session] : sessions_.all()) all.push_back(&session);
+  std::sort(all.begin(), all.end(), [](const auto* a, const auto* b) { return a->number < b->number; });
+  std::vector<SessionShown> shown;
+  std::size_t names_left = served_shown_max;
+  for (const Session* each : all) {
+    const Session& session = *each;
+    SessionShown& one = shown.emplace_back();
+    one.session = number(session.number.value());
+    one.process = session.process;
+    one.silent_ms = number(session.poll ? 0 : now_ms - session.last_sign_ms);
+    one.polling = session.poll.has_value();
+    one.in_flight = number(session.in_flight.size());
+    one.queued = number(session.queue.size());
+    const std::size_t names = std::min(names_left, session.serves.size());
+    names_left -= names;
+    one.serves_left_out = number(session.serves.size() - names);
+    for (const ServedResource& served : std::span(session.serves).first(names)) {
+      const Resource& resource = resources_[served.resource];
+      wire::Served& serves = one.serves.emplace_back();
+      serves.resource = resource.name;
+      serves.weight = static_cast<std::int32_t>(resource.instances[served.at].weight);
+    }
+  }
+  return shown;
+}
+
+std::vector<ResourceShown> Delivery::resources(std::uint64_t now_ms) const {
+  now_ms = std::max(now_ms, now_ms_);
+  std::vector<ResourceShown> shown;
+  resources_.for_each([&](const Resource& resource) {
+    // A saga's step may take long.
+    const Undelivered* const oldest = resource.all.empty() ? nullptr : &table_[resource.all.front()];
+    const bool waits =
+        oldest != nullptr && !(is_of_saga(oldest->action) && oldest->place == Place::in_flight);
+    const std::uint64_t since_ms = waits ? oldest->since_ms : now_ms;
+    ResourceShown& one = shown.emplace_back();
+    one.resource = resource.name;
+    one.instances = number(resource.instances.size());
+    one.backlog = number(resource.all.size());
+    one.failing = number(resource.failing);
+    one.oldest_ms = number(now_ms - since_ms);
+    one.done = number(resource.done);
+    one.confirms_in_ms = std::llround(resource.confirms_in_ms);
+    if (resource.failing > 0) one.last_error = resource.last_error;
+    if (oldest != nullptr && !is_of_saga(oldest->action)) one.oldest_xid = to_string(oldest->xid);
+    if (!resource.instances.empty() || resource.lost_process.empty()) return;
+    one.lost_process = resource.lost_process;
+    one.lost_for_ms = number(now_ms - resource.lost_at_ms);
+  });
+  std::sort(shown.begin(), shown.end(), [](const auto& a, const auto& b) { return a.resource < b.resource; });
+  return shown;
+}
+
+void Delivery::check_places() const {
+  std::size_t in_backlogs = 0;
+  std::size_t waiting = 0;
+  resources_.for_each([&](const Resource& resource) {
+    in_backlogs += resource.all.size();
+    waiting += resource.waiting.size();
+    std::uint64_t since_ms = 0;
+    std::size_t failing = 0;
+    for (Slot at = resource.all.front(); at != no_slot; at = AgeList::next(table_, at)) {
+      VOW_CHECK(table_[at].since_ms >= since_ms, "the backlog of {} is not by age", resource.name);
+      since_ms = table_[at].since_ms;
+      failing += table_[at].failures > 0 ? 1 : 0;
+    }
+    VOW_CHECK(failing == resource.failing, "{} has {} failing commands and counts {}", resource.name, failing,
+              resource.failing);
+    for (Slot at = resource.waiting.front(); at != no_slot; at = PlaceList::next(table_, at)) {
+      VOW_CHECK(table_[at].place == Place::waiting, "slot {} waits, and is elsewhere", at);
+    }
+  });
+  std::size_t assigned = 0;
+  const auto check_lists = [&](txn::SessionNumber number, const PlaceList& queue,
+                               const PlaceList& in_flight) {
+    assigned += queue.size() + in_flight.size();
+    for (const auto& [list, place] :
+         {std::pair(&queue, Place::queued), std::pair(&in_flight, Place::in_flight)}) {
+      for (Slot at = list->front(); at != no_slot; at = PlaceList::next(table_, at)) {
+        VOW_CHECK(table_[at].place == place && table_[at].holder == number.value(),
+                  "slot {} is in a list of session {} that it does not know of", at, number.value());
+      }
+    }
+  };
+  for (const auto& [number, session] : sessions_.all()) check_lists(number, session.queue, session.in_flight);
+  for (const auto& [number, left] : orphans_) check_lists(number, left.queue, left.in_flight);
+  VOW_CHECK(in_backlogs == table_.size(), "{} of {} records are in a backlog", in_backlogs, table_.size());
+  VOW_CHECK(waiting + assigned + wheel_.size() == table_.size(),
+            "{} wait, {} are with sessions and {} back off, of {}", waiting, assigned, wheel_.size(),
+            table_.size());
+}
+
+void Delivery::check_invariants() const {
+  check_places();
+  std::map<Place, std::size_t> places;
+  table_.for_each([&](Slot slot, const Undelivered& record) {
+    ++places[record.place];
+    VOW_CHECK(table_.find(record.xid, record.preparation()) == slot, "slot {} is not found by its name",
+              slot);
+    VOW_CHECK(record.place != Place::backing_off || record.when_ms <= now_ms_ + options_.backoff.cap_ms,
+              "slot {} backs off until {} ms, more than {} ms from now", slot, record.when_ms,
+              options_.backoff.cap_ms);
+  });
+  VOW_CHECK(places[Place::backing_off] == wheel_.size(), "{} back off, and {} say so", wheel_.size(),
+            places[Place::backing_off]);
+  for (const auto& [number, session] : sessions_.all()) {
+    VOW_CHECK(session.load.outstanding == session.queue.size() + session.in_flight.size(),
+              "session {} has {} queued and {} in flight, and counts {}", number.value(),
+              session.queue.size(), session.in_flight.size(), session.load.outstanding);
+    VOW_CHECK(session.in_flight.size() <= options_.in_flight_max, "session {} has {} commands in flight",
+              number.value(), session.in_flight.size());
+    VOW_CHECK(session.wakes_at_ms != Session::never, "nobody will look at session {}", number.value());
+  }
+  check_instances();
+}
+
+void Delivery::check_instances() const {
+  std::size_t instances = 0;
+  std::size_t serves = 0;
+  for (const auto& [number, session] : sessions_.all()) {
+    for (std::size_t nth = 0; nth < session.serves.size(); ++nth) {
+      const ServedResource& served = session.serves[nth];
+      const Instance& instance = resources_[served.resource].instances.at(served.at);
+      VOW_CHECK(
+          instance.session == number && instance.nth == nth && session.served(served.resource) == &served,
+          "session {} does not find its instance of {}", number.value(), resources_[served.resource].name);
+    }
+    serves += session.serves.size();
+  }
+  resources_.for_each([&](const Resource& resource) {
+    instances += resource.instances.size();
+    const bool has_taker = std::any_of(resource.instances.begin(), resource.instances.end(),
+                                       [&](const Instance& instance) { return has_room(*instance.load); });
+    VOW_CHECK(resource.waiting.empty() || !has_taker || !freed_.empty(),
+              "{} commands for {} wait while an instance could take them", resource.waiting.size(),
+              resource.name);
+  });
+  std::size_t served = 0;
+  resources_.for_each([&](const Resource& resource) { served += resource.instances.empty() ? 0 : 1; });
+  VOW_CHECK(served == served_, "{} resources are served, and {} are counted", served, served_);
+  VOW_CHECK(instances == serves, "{} instances are known, and sessions say {}", instances, serves);
+}
+
+}  // namespace vow::dispatch

@@ -1,0 +1,92 @@
+// The resources of a delivery: who serves each, and what it has outstanding.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "coordinator/service/delivery/load_balancer.h"
+#include "coordinator/service/delivery/intrusive_list.h"
+
+namespace vow::dispatch {
+
+struct Resource {
+  std::string name;
+  Instances instances;
+  std::unique_ptr<Balancer> balancer;
+  PlaceList waiting;  // what no instance could take
+  AgeList all;        // its whole backlog, the oldest first
+  std::size_t failing = 0;
+  std::uint64_t done = 0;
+  // For people.
+  double confirms_in_ms = 0;  // a moving average
+  std::string last_error;
+  std::string lost_process;  // the last instance that left, if it fell silent
+  std::uint64_t lost_at_ms = 0;
+
+  void count_done(std::uint64_t took_ms) {
+    constexpr std::uint64_t latest = 16;
+    confirms_in_ms +=
+        (static_cast<double>(took_ms) - confirms_in_ms) / static_cast<double>(std::min(++done, latest));
+  }
+
+  [[nodiscard]] bool is_unused() const { return instances.empty() && all.empty(); }
+};
+
+// Each resource has a number for as long as it is in use.
+class Resources {
+ public:
+  using Number = std::uint32_t;
+
+  [[nodiscard]] Resource& operator[](Number number) { return *resources_[number]; }
+  [[nodiscard]] const Resource& operator[](Number number) const { return *resources_[number]; }
+  [[nodiscard]] std::optional<Number> find(const std::string& name) const {
+    const auto at = numbers_.find(name);
+    return at == numbers_.end() ? std::nullopt : std::optional(at->second);
+  }
+  [[nodiscard]] std::size_t size() const { return numbers_.size(); }
+  // `make_balancer` is called if the name is new.
+  template <class Make>
+  Number intern(const std::string& name, Make make_balancer) {
+    if (const auto number = find(name)) return *number;
+    const auto number = free_.empty() ? static_cast<Number>(resources_.size()) : free_.back();
+    if (free_.empty()) {
+      resources_.emplace_back();
+    } else {
+      free_.pop_back();
+    }
+    resources_[number] = std::make_unique<Resource>();
+    resources_[number]->name = name;
+    resources_[number]->balancer = make_balancer();
+    numbers_.emplace(name, number);
+    return number;
+  }
+  // People look for the resource that nobody serves any more. So a resource that was ever used is kept,
+  // unless there are many: resources that are named after pods come and go.
+  static constexpr std::size_t unused_max = 1'000;
+  void drop_if_unused(Number number) {
+    const Resource& resource = *resources_[number];
+    if (!resource.is_unused() || (resource.done > 0 && size() <= unused_max)) return;
+    numbers_.erase(resources_[number]->name);
+    resources_[number].reset();
+    free_.push_back(number);
+  }
+  // By number.
+  template <class Each>
+  void for_each(Each each) const {
+    for (const auto& resource : resources_) {
+      if (resource) each(*resource);
+    }
+  }
+
+ private:
+  std::vector<std::unique_ptr<Resource>> resources_;
+  std::vector<Number> free_;
+  std::unordered_map<std::string, Number> numbers_;
+};
+
+}  // namespace vow::dispatch

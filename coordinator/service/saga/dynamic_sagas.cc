@@ -1,0 +1,235 @@
+// Sagas whose steps a program adds as it goes, and everybody who waits for a saga.
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "coordinator/common/base/strings.h"
+#include "coordinator/service/node_coordinator.h"
+#include "coordinator/service/saga/saga_view.h"
+#include "coordinator/state/saga/definition_parser.h"
+
+namespace vow::dispatch {
+namespace {
+
+// `step`: which one the question is about.
+SagaStands stands(const sagas::Saga& saga, std::optional<std::size_t> step) {
+  SagaStands is;
+  is.state = name(saga.state());
+  is.reason = reason_of(saga);
+  if (step && *step < saga.steps().size() && saga.state_of(*step) == sagas::StepState::done)
+    is.__set_output(saga.output_of(*step));
+  return is;
+}
+
+Failure<Problem> invalid(std::string what) {
+  return Failure{Problem{Problem::Code::invalid, std::move(what), {}}};
+}
+
+// What is wrong with a step that is to be added; empty: nothing. Fills in who undoes it.
+std::string wrong_with(sagas::Step& step, const sagas::Saga& saga) {
+  sagas::Definition alone;
+  alone.name = saga.definition().name;
+  alone.steps.push_back(step);
+  if (const auto mistakes = check(alone); !mistakes.empty()) return mistakes.front();
+  step = std::move(alone.steps.front());
+  const auto& steps = saga.definition().steps;
+  const auto is_named_so = [&](const sagas::Step& each) { return each.name == step.name; };
+  if (std::any_of(steps.begin(), steps.end(), is_named_so))
+    return fmt::format("two steps are called {}", quoted(step.name));
+  if (steps.size() == sagas::steps_max) return fmt::format("a saga has {} steps at most", sagas::steps_max);
+  if (saga.bytes() + step.input.size() > sagas::list_bytes_max)
+    return fmt::format("with this step the saga would have more than {} bytes: pass large data by reference",
+                       sagas::list_bytes_max);
+  return {};
+}
+
+}  // namespace
+
+void SagaDriver::add_step(sagas::AddStep added, std::uint32_t wait_ms, SagaStandsDone done) {
+  const sagas::Saga& saga = *leader_.machine.sagas().find(added.saga);
+  const auto& steps = saga.definition().steps;
+  Waiter waiter{.until = Waiter::Until::step_is_done,
+                .step = added.place,
+                .until_ms = leader_.monotonic_ms() + wait_ms,
+                .done = std::move(done)};
+  const sagas::SagaId id = added.saga;
+  if (saga.definition().owner == 0)
+    return waiter.done(invalid(fmt::format("saga {} has all of its steps", to_string(id))));
+  if (added.place > steps.size() ||
+      (added.place < steps.size() && steps[added.place].name != added.step.name))
+    return waiter.done(
+        invalid(fmt::format("saga {} has {} steps, and none of them is {} at place {}", to_string(id),
+                            steps.size(), quoted(added.step.name), added.place)));
+  if (added.place == steps.size() && saga.is_open()) {
+    if (std::string wrong = wrong_with(added.step, saga); !wrong.empty())
+      return waiter.done(invalid(std::move(wrong)));
+    if (transactions_.room_for_sagas().is_full(leader_.machine.sagas())) {
+      leader_.count_refusal("sagas.bytes_max");
+      return waiter.done(Failure{Problem{Problem::Code::overloaded,
+                                         "sagas take all the room that there is for them (sagas.bytes_max)",
+                                         {}}});
+    }
+    leader_.propose(machine::Command(std::move(added)));
+  } else if (added.place == steps.size() && saga.state() == sagas::State::running) {
+    return waiter.done(invalid(fmt::format("saga {} is complete, and takes no further step", to_string(id))));
+  }
+  wait(id, std::move(waiter));
+}
+
+void SagaDriver::end(const sagas::SagaId& id, std::optional<std::string> undo, SagaStandsDone done) {
+  if (undo) {
+    // Once its pivot may have begun, nothing is undone.
+    if (!leader_.machine.sagas().find(id)->may_turn_back())
+      return done(stands(*leader_.machine.sagas().find(id), {}));
+    give_up(id, *std::move(undo));
+  } else if (leader_.machine.sagas().find(id)->is_open()) {
+    leader_.propose(machine::Command(sagas::Complete{id}));
+  }
+  wait(id, {.until = Waiter::Until::will_not_go_on,
+            .until_ms = leader_.monotonic_ms() + ownerless_ms_max,
+            .done = std::move(done)});
+}
+
+void SagaDriver::give_up(const sagas::SagaId& id, std::string why) {
+  if (attempts_.has(id)) return attempts_.give_up(id, std::move(why));
+  // It may not begin yet, or this leader has not come to it.
+  leader_.propose(
+      machine::Command(sagas::TurnBack{id, {.refused = {}, .text = std::move(why)}, leader_.term}));
+}
+
+void SagaDriver::await(const sagas::SagaId& id, std::uint32_t wait_ms, SagaStandsDone done) {
+  wait(id, {.until_ms = leader_.monotonic_ms() + wait_ms, .done = std::move(done)});
+}
+
+void SagaDriver::wait(const sagas::SagaId& id, Waiter waiter) {
+  waiters_[id].push_back(std::move(waiter));
+  tell_waiters(id, *leader_.machine.sagas().find(id));
+}
+
+void SagaDriver::tell_waiters(const sagas::SagaId& id, const sagas::Saga& saga) {
+  const auto at = waiters_.find(id);
+  if (at == waiters_.end()) return;
+  const auto is_over = [&](const Waiter& each) {
+    if (saga.has_ended() || each.until_ms <= leader_.monotonic_ms()) return true;
+    const bool goes_on = saga.state() == sagas::State::running;
+    switch (each.until) {
+      case Waiter::Until::step_is_done:
+        return !goes_on ||
+               (each.step < saga.steps().size() && saga.state_of(each.step) == sagas::StepState::done);
+      case Waiter::Until::will_not_go_on:
+        return !goes_on;
+      case Waiter::Until::has_ended:
+        break;
+    }
+    return false;
+  };
+  std::vector<Waiter>& all = at->second;
+  const auto first = std::stable_partition(all.begin(), all.end(), std::not_fn(is_over));
+  std::vector<Waiter> told(std::make_move_iterator(first), std::make_move_iterator(all.end()));
+  all.erase(first, all.end());
+  if (all.empty()) waiters_.erase(at);
+  for (const Waiter& each : told)
+    each.done(
+        stands(saga, each.until == Waiter::Until::step_is_done ? std::optional(each.step) : std::nullopt));
+}
+
+void SagaDriver::end() {
+  for (const auto& [id, waiters] : std::exchange(waiters_, {})) {
+    for (const Waiter& each : waiters)
+      each.done(Failure{Problem{Problem::Code::not_ready, "this node no longer leads: ask again", {}}});
+  }
+}
+
+void SagaDriver::look_at_owner(const sagas::SagaId& id) {
+  const sagas::Saga* const saga = leader_.machine.sagas().find(id);
+  const auto& ended = leader_.machine.ended();
+  const std::uint64_t owner = saga != nullptr            ? saga->definition().owner
+                              : ended && ended->id == id ? ended->saga.definition().owner
+                                                         : 0;
+  if (owner == 0) return;
+  if (saga != nullptr && saga->is_open()) {
+    const auto [at, is_new] = owners_.try_emplace(owner);
+    if (is_new) at->second.seen_ms = leader_.monotonic_ms();
+    at->second.sagas.insert(id);
+  } else if (const auto at = owners_.find(owner); at != owners_.end()) {
+    at->second.sagas.erase(id);
+    if (at->second.sagas.empty()) owners_.erase(at);
+  }
+}
+
+// A new leader gives each process its full time to come back.
+void SagaDriver::look_at_owners() {
+  for (auto& [number, owner] : owners_) {
+    if (leader_.delivery.has_owner(number)) owner.seen_ms = leader_.monotonic_ms();
+    if (leader_.monotonic_ms() < owner.seen_ms + ownerless_ms_max) continue;
+    for (const sagas::SagaId& each : owner.sagas) give_up(each, "the process that ran it is gone");
+  }
+}
+
+void SagaDriver::tick() {
+  attempts_.pass(leader_.clock_ms());
+  look_at_owners();
+  std::vector<sagas::SagaId> late;
+  for (const auto& [id, waiters] : waiters_) {
+    if (std::any_of(waiters.begin(), waiters.end(),
+                    [&](const Waiter& each) { return each.until_ms <= leader_.monotonic_ms(); }))
+      late.push_back(id);
+  }
+  for (const sagas::SagaId& id : late) tell_waiters(id, *leader_.machine.sagas().find(id));
+}
+
+// --- what clients ask
+
+bool NodeCoordinator::answer_at_once(const sagas::SagaId& id, const SagaStandsDone& done,
+                                     std::optional<std::size_t> step) {
+  if (!leading_) {
+    done(Failure{not_leading()});
+    return true;
+  }
+  if (machine().sagas().find(id) != nullptr) return false;
+  for (const RecentSagas::Ended& ended : recent_sagas_.all()) {
+    if (ended.id != id) continue;
+    done(stands(ended.saga, step));
+    return true;
+  }
+  const txn::Verdict verdict = leading_->transactions().look(id.xid).verdict;
+  const std::string saga = to_string(id);
+  if (verdict == txn::Verdict::committed || verdict == txn::Verdict::forgotten) {
+    done(Failure{
+        Problem{Problem::Code::unknown,
+                fmt::format("saga {} has ended, and how is not known here any more: `vow saga show {}` asks "
+                            "the history",
+                            saga, saga),
+                {}}});
+    return true;
+  }
+  if (verdict != txn::Verdict::rolled_back && verdict != txn::Verdict::not_ours &&
+      verdict != txn::Verdict::nothing_to_commit) {
+    done(Failure{
+        Problem{Problem::Code::not_ready,
+                fmt::format("saga {} begins with a transaction that is not decided yet: ask again", saga),
+                {}}});
+    return true;
+  }
+  done(Failure{Problem{Problem::Code::not_found,
+                       fmt::format("saga {} never began, since its transaction was not committed", saga),
+                       {}}});
+  return true;
+}
+
+void NodeCoordinator::add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStandsDone done) {
+  if (!answer_at_once(step.saga, done, step.place))
+    leading_->sagas().add_step(std::move(step), wait_ms, std::move(done));
+}
+
+void NodeCoordinator::end_saga(const sagas::SagaId& saga, std::optional<std::string> undo,
+                               SagaStandsDone done) {
+  if (!answer_at_once(saga, done)) leading_->sagas().end(saga, std::move(undo), std::move(done));
+}
+
+void NodeCoordinator::await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStandsDone done) {
+  if (!answer_at_once(saga, done)) leading_->sagas().await(saga, wait_ms, std::move(done));
+}
+
+}  // namespace vow::dispatch

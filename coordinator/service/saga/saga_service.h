@@ -1,0 +1,131 @@
+// A leader's part for sagas. What may be attempted, and when, is in saga/step_scheduler.h, which is pure; this part brings attempts
+// to those who do the steps, and has on record what came of them.
+//
+//   an applied record ──▶ attempts ─┬▶ delivery ──▶ a service that polls ──▶ its report ─┬▶ attempts ──▶ a record
+//                                   └▶ a request by HTTP ──▶ its response ───────────────┘
+//
+// A step is delivered under the xid of its saga, in the place of a branch, to the sessions that have announced it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coordinator/service/context/leader_context.h"
+#include "coordinator/service/saga/http_step_client.h"
+#include "coordinator/service/txn/txn_service.h"
+#include "coordinator/state/saga/step_scheduler.h"
+
+namespace vow::dispatch {
+
+class SagaDriver {
+ public:
+  struct ByHttp {  // see LeaderOptions
+    StepCaller* caller = nullptr;
+    std::size_t at_once_max = 0;
+  };
+  // How long a program's process may be without a session until its sagas turn back.
+  static constexpr std::uint64_t ownerless_ms_max = 10'000;
+  // `leader` and `transactions` must outlive this object.
+  SagaDriver(LeaderContext& leader, Transactions& transactions, ByHttp by_http, Random random)
+      : leader_(leader),
+        transactions_(transactions),
+        by_http_(by_http),
+        attempts_(leader.machine.sagas(), leader.term, random) {}
+  SagaDriver(const SagaDriver&) = delete;
+  SagaDriver& operator=(const SagaDriver&) = delete;
+
+  // To be called for each record about a saga, whatever it has changed.
+  void applied(const sagas::Record& record);
+  // All who take part in the transaction have committed it.
+  void committed(const txn::Xid& xid);
+  void reported(const Report& report);
+  // Says what the step is, in a command that is about to be sent. Returns how many bytes it took to look at; none: it is
+  // not to be sent.
+  [[nodiscard]] std::optional<std::size_t> describe(Command& command);
+
+  void tick();
+  // Takes up some of the sagas that earlier leaders have left.
+  void resume_some();
+  [[nodiscard]] bool is_resuming() const { return resume_slot_ < leader_.machine.sagas().slots(); }
+  void carry_out();
+  [[nodiscard]] bool has_output() const { return attempts_.has_output(); }
+
+  // --- sagas whose steps a program adds as it goes (coordinator.h). All of these run.
+  void add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStandsDone done);
+  void end(const sagas::SagaId& saga, std::optional<std::string> undo, SagaStandsDone done);
+  void await(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStandsDone done);
+  // The node no longer leads: tells everyone who waits.
+  void end();
+
+  [[nodiscard]] bool retry(const sagas::SagaId& saga) { return attempts_.retry(saga, leader_.clock_ms()); }
+
+  [[nodiscard]] const sagas::Attempts& attempts() const { return attempts_; }
+
+ private:
+  // Its steps may need what its transaction has written, and databases show that only once they have committed it.
+  [[nodiscard]] bool may_begin(const sagas::SagaId& saga);
+  void propose(sagas::Record record);
+  void answered(const sagas::Attempt& attempt, sagas::Answer answer);
+  // Keeps it from leaving, if that is possible still.
+  [[nodiscard]] bool call_back(const sagas::Attempt& attempt);
+  void send(const sagas::Attempt& attempt);
+  // Its transaction is committed.
+  void await_databases(const sagas::Attempt& attempt);
+  void confirmed(const sagas::Attempt& attempt);
+  // By HTTP, so many at a time to one host.
+  void request_next(const std::string& host);
+  void request(const sagas::Attempt& attempt, const std::string& host);
+
+  // Somebody who waits for a saga.
+  struct Waiter {
+    enum class Until : std::uint8_t { step_is_done, will_not_go_on, has_ended };
+    Until until = Until::has_ended;
+    std::size_t step = 0;
+    std::uint64_t until_ms = 0;
+    SagaStandsDone done;
+  };
+  // It is to turn back, if it still may.
+  void give_up(const sagas::SagaId& saga, std::string why);
+  void wait(const sagas::SagaId& saga, Waiter waiter);
+  void tell_waiters(const sagas::SagaId& id, const sagas::Saga& saga);
+  // Notes whether its program may still add steps.
+  void look_at_owner(const sagas::SagaId& saga);
+  void look_at_owners();
+
+  struct Host {
+    std::size_t at_work = 0;
+    std::deque<sagas::Attempt> waiting;  // those that are still in waiting_
+  };
+
+  LeaderContext& leader_;
+  Transactions& transactions_;
+  const ByHttp by_http_;
+  sagas::Attempts attempts_;
+  std::size_t resume_slot_ = 0;
+  std::set<sagas::SagaId> early_;  // those that may not begin yet
+  std::map<txn::Xid, std::vector<sagas::Attempt>>
+      by_transaction_;  // steps that transactions have done, not yet everywhere
+  std::map<std::string, Host> hosts_;
+  std::map<std::pair<sagas::SagaId, sagas::Task>, std::uint32_t> waiting_;  // for their host: which attempt
+  std::map<sagas::SagaId, std::vector<Waiter>> waiters_;
+  struct Owner {
+    std::uint64_t seen_ms = 0;
+    std::set<sagas::SagaId> sagas;  // those that are open
+  };
+  std::map<std::uint64_t, Owner> owners_;
+  std::shared_ptr<SagaDriver*> self_ =
+      std::make_shared<SagaDriver*>(this);  // for responses that may come later
+};
+
+// A saga's step in the place of a branch.
+[[nodiscard]] txn::Preparation preparation_of(const sagas::Attempt& attempt);
+
+}  // namespace vow::dispatch

@@ -1,0 +1,16 @@
+// A saga as people are shown it, with one sentence on what it waits for.
+#pragma once
+
+#include "coordinator/service/leader.h"
+#include "coordinator/service/types/recent_sagas.h"
+#include "coordinator/service/types/requests.h"
+
+namespace vow::dispatch {
+
+// Why it has turned back; empty: it has not.
+[[nodiscard]] std::string reason_of(const sagas::Saga& saga);
+// `leading`: null if this node does not lead, and so knows nothing of attempts.
+[[nodiscard]] SagaShown shown(const sagas::SagaId& id, const sagas::Saga& saga, const Leader* leading);
+[[nodiscard]] SagaShown shown(const RecentSagas::Ended& ended);
+
+}  // namespace vow::dispatch

@@ -1,0 +1,169 @@
+// What clients ask of a leader about transactions.
+#include "coordinator/service/txn/txn_service.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace vow::dispatch {
+namespace {
+
+constexpr txn::Answer backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
+
+}  // namespace
+
+Transactions::Transactions(const TransactionsOptions& options, LeaderContext& leader,
+                           RecentTransactions& recent)
+    : options_(options),
+      leader_(leader),
+      recent_(recent),
+      table_(options.open, leader.term, leader.machine.decisions()),
+      room_(options.saga_bytes_max),
+      own_session_(leader.next_session()) {
+  time_passed();
+  session_opened(own_session_);
+}
+
+void Transactions::session_opened(txn::SessionNumber session) {
+  table_.sessions_opened(txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())));
+}
+
+Result<Begun, Problem> Transactions::begin(std::uint32_t timeout_s) {
+  if (timeout_s == 0) timeout_s = options_.timeout_s_default;
+  if (timeout_s > options_.open.timeout_s_max) {
+    return Failure{
+        Problem{Problem::Code::invalid,
+                fmt::format("a transaction may take at most {} s (transactions.timeout_max), not {} s",
+                            options_.open.timeout_s_max, timeout_s),
+                {}}};
+  }
+  // Callers share these sessions. What one of them does to its session reaches those who begin in the same
+  // second.
+  const std::uint64_t second = leader_.clock_ms() / 1'000;
+  if (own_sequence_ == txn::Xid::sequence_max || std::exchange(own_second_, second) != second) {
+    if (!leader_.has_session_number_left())
+      return Failure{Problem{
+          Problem::Code::overloaded, "this term has no transaction number left; try again later", {}}};
+    own_session_ = leader_.next_session();
+    session_opened(own_session_);
+    own_sequence_ = 0;
+  }
+  txn::Xid xid;
+  xid.cell = leader_.machine.decisions().cell();
+  xid.incarnation = leader_.machine.decisions().incarnation();
+  xid.term = static_cast<std::uint32_t>(leader_.term.value());
+  xid.begin_ms = leader_.clock_ms();
+  xid.timeout_s = timeout_s;
+  xid.session = static_cast<std::uint32_t>(own_session_.value());
+  xid.sequence = ++own_sequence_;
+  return Begun{xid};
+}
+
+bool Transactions::is_overloaded(const txn::Xid& xid, const std::string& resource) const {
+  return leader_.delivery.is_overloaded(resource) && is_open_or_new(xid);
+}
+
+bool Transactions::is_open_or_new(const txn::Xid& xid) const {
+  // Only a transaction that may still grow is refused. One that has ended or is of another term is told so.
+  if (xid.decided_in() != leader_.term) return false;
+  const txn::Transaction* transaction = table_.find(xid);
+  return transaction == nullptr ? leader_.machine.decisions().find(xid) == nullptr
+                                : transaction->state == txn::State::open;
+}
+
+txn::Answer Transactions::counted(const txn::Answer& answer) {
+  if (answer.verdict == txn::Verdict::overloaded) leader_.count_refusal(txn::setting_of(answer.reason));
+  return answer;
+}
+
+txn::Answer Transactions::enlist(const txn::Enlistment& enlistment) {
+  if (enlistment.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::name_of_a_step};
+  if (is_overloaded(enlistment.xid, enlistment.resource)) return counted(backlog_full);
+  return counted(table_.enlist(enlistment, leader_.clock_ms()));
+}
+
+txn::Answer Transactions::vote(const txn::Vote& vote) {
+  ++counters_.votes;
+  if (vote.preparation.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::name_of_a_step};
+  if (vote.ballot == txn::Ballot::prepared && is_overloaded(vote.xid, vote.resource))
+    return counted(backlog_full);
+  return counted(table_.vote(vote, leader_.clock_ms()));
+}
+
+void Transactions::commit(Commit commit, AnswerDone done) {
+  const txn::Xid xid = commit.xid;
+  resume(xid);
+  const bool begins_sagas = !commit.sagas.empty();
+  if (begins_sagas && is_open_or_new(xid) && room_.refuses(commit.sagas, xid, leader_.machine.sagas()))
+    return done(counted({txn::Verdict::overloaded, txn::Reason::too_many_sagas}));
+  const bool is_of_saga = begins_sagas || commit.step;
+  const bool may_be_told = (is_of_saga || !commit.name.empty()) && is_open_or_new(xid);
+  const txn::Answer answer =
+      counted(table_.commit(xid, std::move(commit.named), leader_.clock_ms(), is_of_saga));
+  if (may_be_told)
+    keep_told(xid, {std::move(commit.name), {}, std::move(commit.sagas), std::move(commit.step)});
+  const bool waits = commit.wait_finished_ms > 0;
+  const bool goes_on = answer.verdict == txn::Verdict::pending ||
+                       (waits && answer.verdict == txn::Verdict::committed && answer.unfinished > 0);
+  if (!goes_on) return done(answer);
+  const auto patience =
+      waits ? std::optional(leader_.monotonic_ms() + commit.wait_finished_ms) : std::nullopt;
+  waiters_.add(xid, waits ? Waiters::Until::committed : Waiters::Until::decided, patience, std::move(done));
+}
+
+void Transactions::rollback(Rollback rollback, AnswerDone done) {
+  const txn::Xid xid = rollback.xid;
+  resume(xid);
+  const bool may_be_told = !(rollback.name.empty() && rollback.why.empty()) && is_open_or_new(xid);
+  const txn::Answer answer = counted(table_.rollback(xid, leader_.clock_ms()));
+  if (may_be_told) keep_told(xid, {std::move(rollback.name), std::move(rollback.why), {}, {}});
+  const bool goes_on =
+      rollback.wait_finished_ms > 0 && answer.verdict == txn::Verdict::rolled_back && answer.unfinished > 0;
+  if (!goes_on) return done(answer);
+  waiters_.add(xid, Waiters::Until::undone, leader_.monotonic_ms() + rollback.wait_finished_ms,
+               std::move(done));
+}
+
+// If the request has not changed what is in the table, nobody would come to take this.
+void Transactions::keep_told(const txn::Xid& xid, Told told) {
+  const txn::Transaction* const transaction = table_.find(xid);
+  if (transaction != nullptr && transaction->state != txn::State::open &&
+      transaction->state != txn::State::committing)
+    told_.try_emplace(xid, std::move(told));
+}
+
+txn::Answer Transactions::outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of,
+                                  txn::Asker asker) {
+  resume(xid);
+  const txn::Answer answer = counted(table_.outcome(xid, of, asker, leader_.clock_ms()));
+  if (answer.verdict != txn::Verdict::forgotten || !of) return answer;
+  // Only the transaction's bit is left, or not even that. Perhaps this node still remembers the answer.
+  const auto remembered = recent_.committed_with(xid, *of);
+  if (!remembered) return answer;
+  return *remembered ? txn::Answer{txn::Verdict::committed}
+                     : txn::Answer{txn::Verdict::rolled_back, txn::Reason::another_preparation};
+}
+
+txn::Answer Transactions::look(const txn::Xid& xid) {
+  resume(xid);
+  return table_.outcome(xid, std::nullopt, txn::Asker::watcher, leader_.clock_ms());
+}
+
+bool Transactions::is_open(const txn::Xid& xid) {
+  return look(xid).verdict == txn::Verdict::open && xid.timeout_s <= options_.open.timeout_s_max &&
+         !table_.untimely(xid, leader_.clock_ms());
+}
+
+bool Transactions::retry(const txn::Xid& xid) { return leader_.delivery.retry(xid, leader_.monotonic_ms()); }
+
+std::vector<Limit> Transactions::limits() const {
+  return {
+      {"transactions.decisions_max", leader_.machine.decisions().size(), options_.open.decisions_max},
+      {"transactions.open_max", table_.undecided(), options_.open.open_max},
+      {"transactions.resources_max", leader_.machine.decisions().resources().size(),
+       options_.open.resources_max},
+      {"sagas.bytes_max", leader_.machine.sagas().bytes(), options_.saga_bytes_max},
+      {"transactions.undelivered_max", table_.count(txn::State::committing), options_.open.undelivered_max}};
+}
+
+}  // namespace vow::dispatch

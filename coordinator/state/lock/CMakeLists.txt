@@ -1,0 +1,3 @@
+vow_library(lock
+  SOURCES deadlock.cc leases.cc lock_table.cc
+  DEPENDS base txn)

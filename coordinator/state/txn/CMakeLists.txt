@@ -1,0 +1,13 @@
+# What decides is worked on most: one changed line compiles one source.
+set(CMAKE_UNITY_BUILD OFF)
+
+vow_library(txn
+  SOURCES
+    committed_bits.cc
+    decisions.cc
+    decisions_snapshot.cc
+    commit_and_rollback.cc
+    abort_tombstones.cc
+    open_transactions.cc
+    resolve.cc
+  DEPENDS types)

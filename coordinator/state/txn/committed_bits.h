@@ -1,0 +1,71 @@
+// What remains of a decision when its record is dropped: one bit, "committed".
+//
+// Each session has a bitmap of its committed sequence numbers, in chunks. A chunk is dropped as a whole once
+// all its deadlines are older than the horizon (decisions.h).
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <unordered_map>
+
+#include "coordinator/common/base/paged_array.h"
+#include "coordinator/common/types/xid.h"
+
+namespace vow::txn {
+
+class CommittedBits {
+ public:
+  static constexpr std::uint32_t chunk_bits = 1024;
+  struct Chunk {
+    std::uint32_t incarnation = 0;
+    std::uint32_t term = 0;
+    std::uint32_t session = 0;
+    std::uint32_t nth = 0;               // holds sequence numbers from nth * chunk_bits
+    std::uint64_t last_deadline_ms = 0;  // of all that have a bit here
+    std::array<std::uint64_t, chunk_bits / 64> bits{};
+  };
+
+  void set(const Xid& xid) { set(xid, xid.deadline_ms()); }
+  // For a transaction that counts as past before its deadline.
+  void set(const Xid& xid, std::uint64_t past_ms);
+  [[nodiscard]] bool has(const Xid& xid) const;
+  // Every transaction that has a bit counts as past from this moment on, whatever its deadline.
+  void past_from(std::uint64_t ms);
+  // Drops the chunks whose deadlines are all before the horizon.
+  void drop_before(std::uint64_t horizon_ms);
+
+  [[nodiscard]] std::size_t bytes() const { return chunks_.size() * sizeof(Chunk); }
+  // The first full minute after the deadlines of the older half of the chunks. The horizon moves there when
+  // there are too many chunks. The cost is at most one step for each minute between the deadlines.
+  [[nodiscard]] std::uint64_t past_older_half_ms() const;
+  // Does not depend on the order in which bits were set.
+  [[nodiscard]] std::uint64_t digest() const;
+
+  [[nodiscard]] Pages<Chunk>::Frozen freeze() { return chunks_.freeze(); }
+  // A chunk from a snapshot.
+  void restore(const Chunk& chunk);
+
+ private:
+  struct Key {
+    std::uint64_t generation = 0;  // incarnation and term
+    std::uint64_t place = 0;       // session and chunk
+    bool operator==(const Key&) const = default;
+  };
+  struct KeyHash {
+    std::size_t operator()(const Key& key) const noexcept {
+      return (key.generation * 0x9e3779b97f4a7c15ull ^ key.place) * 0xbf58476d1ce4e5b9ull >> 7;
+    }
+  };
+  static Key key_of(const Xid& xid);
+  void count(std::uint64_t last_deadline_ms) { ++by_minute_[last_deadline_ms / minute_ms]; }
+  void discount(std::uint64_t last_deadline_ms);
+
+  static constexpr std::uint64_t minute_ms = 60'000;
+
+  Pages<Chunk> chunks_;
+  std::unordered_map<Key, Pages<Chunk>::Slot, KeyHash> index_;
+  std::map<std::uint64_t, std::size_t> by_minute_;  // how many chunks have their last deadline in that minute
+};
+
+}  // namespace vow::txn

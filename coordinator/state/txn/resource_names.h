@@ -1,0 +1,75 @@
+// Resource names by number, so that a million branches need not repeat them.
+//
+// A name is kept for as long as a branch on record mentions it. Then its number is given to another name. So
+// the numbers are valid on this replica only: one that loaded a snapshot in between may have other numbers.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/types/branch.h"
+
+namespace vow::txn {
+
+class ResourceNames {
+ public:
+  // One more branch mentions it.
+  ResourceNumber acquire(const std::string& name) {
+    const auto [at, is_new] = numbers_.try_emplace(name, ResourceNumber());
+    if (is_new) at->second = take_free(name);
+    ++used(at->second).mentions;
+    return at->second;
+  }
+  // One fewer branch mentions it.
+  void release(ResourceNumber number) {
+    Used& resource = used(number);
+    VOW_CHECK(resource.mentions > 0, "no branch mentions resource {}", static_cast<std::size_t>(number));
+    if (--resource.mentions > 0) return;
+    numbers_.erase(resource.name);
+    resource.name.clear();
+    free_.push_back(number);
+  }
+  [[nodiscard]] const std::string& name(ResourceNumber number) const {
+    const auto nth = static_cast<std::size_t>(number);
+    VOW_CHECK(nth < names_.size() && names_[nth].mentions > 0, "no resource has number {}", nth);
+    return names_[nth].name;
+  }
+  [[nodiscard]] bool knows(const std::string& name) const { return numbers_.contains(name); }
+  // How many are in use.
+  [[nodiscard]] std::size_t size() const { return numbers_.size(); }
+  // By number; empty where a number is free.
+  [[nodiscard]] std::vector<std::string> all() const {
+    std::vector<std::string> names;
+    names.reserve(names_.size());
+    for (const Used& each : names_) names.push_back(each.name);
+    return names;
+  }
+
+ private:
+  struct Used {
+    std::string name;
+    std::uint64_t mentions = 0;
+  };
+
+  [[nodiscard]] Used& used(ResourceNumber number) { return names_[static_cast<std::size_t>(number)]; }
+  [[nodiscard]] ResourceNumber take_free(const std::string& name) {
+    if (free_.empty()) {
+      names_.emplace_back();
+      free_.push_back(static_cast<ResourceNumber>(names_.size() - 1));
+    }
+    const ResourceNumber number = free_.back();
+    free_.pop_back();
+    used(number).name = name;
+    return number;
+  }
+
+  std::vector<Used> names_;
+  std::vector<ResourceNumber> free_;
+  std::unordered_map<std::string, ResourceNumber> numbers_;
+};
+
+}  // namespace vow::txn

@@ -1,0 +1,233 @@
+#include "vow/client.h"
+
+#include <cstdlib>
+
+#include "coordinator/common/base/endpoint.h"
+#include "coordinator/common/types/xid.h"
+#include "participant-sdk/tcc/actions.h"
+#include "participant-sdk/client/client_impl.h"
+#include "participant-sdk/support/errors.h"
+#include "participant-sdk/transaction/transaction.h"
+
+#include "vow/resource.h"
+#include "vow/tx.h"
+
+namespace vow {
+
+// --- tx
+
+const std::string& tx::xid() const { return transaction_->tell_xid(); }
+std::chrono::steady_clock::time_point tx::deadline() const { return transaction_->deadline(); }
+
+void tx::before_prepare(std::function<void()> work) { transaction_->before_prepare(std::move(work)); }
+void tx::after_commit(std::function<void()> work) { transaction_->afterwards(true, std::move(work)); }
+void tx::after_rollback(std::function<void()> work) { transaction_->afterwards(false, std::move(work)); }
+
+std::string tx::then(std::string saga, std::string input) {
+  return transaction_->then(std::move(saga), std::move(input));
+}
+
+vow::call tx::call() {
+  auto [nth, context] = transaction_->next_call();
+  return {transaction_, nth, std::move(context)};
+}
+
+void call::answered(const vow::headers& with) { transaction_->answered(nth_, with); }
+
+// --- client
+
+client_options client_options::from_env() {
+  client_options options;
+  if (const char* const coordinators = std::getenv("VOW_COORDINATORS")) {
+    options.coordinators.clear();
+    const auto all = parse_endpoints(coordinators);
+    if (!all) options.coordinators.emplace_back(coordinators);  // the client says what is wrong with it
+    for (const Endpoint& each : all.value_or(std::vector<Endpoint>()))
+      options.coordinators.push_back(to_string(each));
+  }
+  if (const char* const process = std::getenv("VOW_PROCESS")) options.process = process;
+  return options;
+}
+
+client::client(client_options options) : core_(std::make_shared<sdk::client_core>(std::move(options))) {}
+client::~client() {
+  // A forked child has none of the client's threads to wait for. So it leaves the client as it is.
+  if (core_->is_of_this_process()) {
+    core_->runs().finish();
+    core_->tasks().finish();
+  } else {
+    (void)new std::shared_ptr<sdk::client_core>(std::move(core_));
+  }
+}
+
+vow::outcome client::wait(const std::string& xid, std::chrono::milliseconds timeout, std::stop_token stop) {
+  return core_->wait(xid, core_->clock().now() + timeout, stop);
+}
+
+namespace {
+
+// Its xid is known to a coordinator, unless none has answered for a while: much work needs none.
+std::shared_ptr<sdk::transaction> begin_attempt(sdk::client_core& core, std::string_view name,
+                                                const run_options& options, bool needs_coordinator) {
+  core.check_process();
+  if (options.stop.stop_requested()) throw sdk::stopped(name);
+  if (needs_coordinator || core.link().is_up_soon(options.stop))
+    return std::make_shared<sdk::transaction>(core, std::string(name), options);
+  return std::make_shared<sdk::transaction>(core, std::string(name), options,
+                                            sdk::transaction::WithoutCoordinator());
+}
+
+// Whether the work that ended so is certainly not committed, and may succeed in another transaction.
+bool may_run_again(const sdk::client_core& core, const std::exception_ptr& why) {
+  try {
+    std::rethrow_exception(why);
+  } catch (const error& said) {
+    if (!said.retryable() || said.outcome() != outcome::rolled_back) return false;
+    core.log(log_level::info, said.what());
+    return true;
+  } catch (...) {
+    return false;
+  }
+}
+
+// One attempt. True: committed. False: another attempt may succeed.
+bool attempt(sdk::client_core& core, std::string_view name, const run_options& options,
+             const std::function<void(tx&)>& body, bool is_last,
+             const std::shared_ptr<sdk::EarlierAttempts>& attempts, bool needs_coordinator = false) {
+  const auto transaction = begin_attempt(core, name, options, needs_coordinator);
+  transaction->continues(attempts);
+  try {
+    tx in(transaction);
+    try {
+      body(in);
+      if (!transaction->has_missed_coordinator()) transaction->commit();
+    } catch (...) {
+      if (!transaction->has_missed_coordinator()) throw;
+    }
+    if (transaction->has_missed_coordinator()) throw sdk::NeedsCoordinator();
+    return true;
+  } catch (const sdk::NeedsCoordinator&) {
+    transaction->rollback();
+    return attempt(core, name, options, body, is_last, attempts, true);
+  } catch (...) {
+    const std::exception_ptr why = transaction->undo(std::current_exception());
+    // Who gives way has done nothing wrong, and its turn comes: that does not count, unless there is to be one attempt.
+    const bool has_another = !is_last || (!attempts->gave_way_to.empty() && options.retry.attempts > 1);
+    if (!has_another || !may_run_again(core, why)) std::rethrow_exception(why);
+  }
+  return false;
+}
+
+}  // namespace
+
+// The thread that drops it must not wait for databases, so a task, as its only owner, destroys it.
+tx client::begin(std::string_view name, const run_options& options) {
+  const auto destroy_elsewhere = [core = core_](sdk::transaction* dropped) {
+    std::shared_ptr<sdk::transaction> last(dropped);
+    if (core->is_of_this_process()) core->tasks().post([last = std::move(last)] {});
+  };
+  return tx(std::shared_ptr<sdk::transaction>(new sdk::transaction(*core_, std::string(name), options),
+                                              destroy_elsewhere));
+}
+
+namespace {
+
+void commit_or_undo(sdk::transaction& of) {
+  try {
+    of.commit();
+  } catch (...) {
+    std::rethrow_exception(of.undo(std::current_exception()));
+  }
+}
+
+}  // namespace
+
+void client::commit(tx& of) { commit_or_undo(of.inside()); }
+
+void client::rollback(tx& of) { of.inside().rollback(); }
+
+namespace {
+
+// Null: it threw nothing.
+std::exception_ptr problem_of(const std::function<void()>& work) {
+  try {
+    work();
+    return nullptr;
+  } catch (...) {
+    return std::current_exception();
+  }
+}
+
+}  // namespace
+
+void client::commit_async(tx of, std::function<void(std::exception_ptr problem)> done) {
+  core_->check_process();
+  core_->tasks().post([of = std::move(of), done = std::move(done)] {
+    done(problem_of([&] { commit_or_undo(of.inside()); }));
+  });
+}
+
+void client::run_async(std::string name, std::function<void(tx&)> body,
+                       std::function<void(std::exception_ptr problem)> done, run_options options) {
+  core_->check_process();
+  // A `done` may begin the next run. That must end at some time.
+  if (core_->runs().has_finished()) return done(std::make_exception_ptr(sdk::stopped(name)));
+  core_->runs().post(
+      [this, name = std::move(name), body = std::move(body), done = std::move(done),
+       options = std::move(options)] { done(problem_of([&] { run_erased(name, options, body); })); });
+}
+
+reply client::serve_erased(std::string_view name, const headers& request,
+                           const std::function<std::string(tx&)>& body, const run_options& options) {
+  const std::optional<sdk::Context> context = sdk::context_of(request);
+  if (!context) throw sdk::bad_context(name);
+  const auto run = [&]() -> sdk::ServedCalls::Answer {
+    const auto part = std::make_shared<sdk::transaction>(*core_, std::string(name), options, *context);
+    try {
+      tx in(part);
+      std::string answer = body(in);
+      return {sdk::encode(part->vote()), std::move(answer)};
+    } catch (const already_prepared& why) {
+      part->rollback();
+      throw sdk::served_elsewhere(context->xid, name, why.about().what);
+    } catch (...) {
+      std::rethrow_exception(part->undo(std::current_exception()));
+    }
+  };
+  // No request of a transaction can be of use for longer than that may take.
+  const auto until =
+      std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context->xid)->timeout_s);
+  auto served = core_->served_calls().once(*context, until, run);
+  if (!served) throw sdk::being_served(context->xid, name);
+  if (!served->body) throw sdk::answer_not_kept(context->xid, name);
+  return {.headers = {{std::string(branches_header), std::move(served->branches)}},
+          .body = *std::move(served->body),
+          .repeated = served->repeated};
+}
+
+void client::run_erased(std::string_view name, const run_options& options,
+                        const std::function<void(tx&)>& body) {
+  sdk::run_until_committed(*core_, name, options, body);
+}
+
+void sdk::run_until_committed(client_core& core, std::string_view name, const run_options& options,
+                              const std::function<void(tx&)>& body) {
+  auto longest = options.retry.first_wait;
+  const auto attempts = std::make_shared<sdk::EarlierAttempts>();
+  for (std::uint32_t nth = 1;; ++nth) {
+    const std::size_t lost_before = attempts->lost.size();
+    if (attempt(core, name, options, body, nth >= options.retry.attempts, attempts)) return;
+    if (attempts->lost.size() > lost_before)
+      continue;  // it waits in the database instead, where it comes in turn
+    if (!attempts->gave_way_to.empty()) {
+      core.follow(std::exchange(attempts->gave_way_to, {}), options.stop);
+      --nth;
+      continue;
+    }
+    const auto half = static_cast<std::uint64_t>(longest.count()) / 2;
+    core.pause(std::chrono::milliseconds(half + core.draw(half + 1)), options.stop);
+    longest = std::min(longest * 2, options.retry.longest_wait);
+  }
+}
+
+}  // namespace vow

@@ -1,0 +1,40 @@
+// What the server and its client library say, translated into errors of Vow with one code for each thing that a
+// caller can do about it.
+#pragma once
+
+#include <string>
+
+#include "participant-sdk/databases/mysql/errors.h"
+
+#include "vow/sql.h"
+
+namespace vow::mysql {
+
+// Error numbers of the server and of the client library. Each vendor's header names only some of them.
+namespace number {
+inline constexpr unsigned changed_since_read = 1020;  // MariaDB
+inline constexpr unsigned too_many_connections = 1040;
+inline constexpr unsigned no_such_table = 1146;
+inline constexpr unsigned lock_wait_timeout = 1205;
+inline constexpr unsigned deadlock = 1213;
+inline constexpr unsigned access_denied = 1227;
+inline constexpr unsigned no_such_savepoint = 1305;  // also: no such procedure
+inline constexpr unsigned xa_unknown = 1397;         // XAER_NOTA
+inline constexpr unsigned xa_wrong_state = 1399;     // XAER_RMFAIL
+inline constexpr unsigned xa_rolled_back = 1402;     // XA_RBROLLBACK
+inline constexpr unsigned xa_exists = 1440;          // XAER_DUPID
+inline constexpr unsigned xa_timeout = 1613;         // XA_RBTIMEOUT
+inline constexpr unsigned xa_deadlock = 1614;        // XA_RBDEADLOCK
+inline constexpr unsigned out_of_sync = 2014;        // CR_COMMANDS_OUT_OF_SYNC
+inline constexpr unsigned answer_unreadable = 2027;  // CR_MALFORMED_PACKET
+}  // namespace number
+
+// Whether the connection is unusable, and it is not known whether the statement took effect.
+[[nodiscard]] bool is_lost(const sql::problem& why);
+// Whether the same work may succeed in a new transaction.
+[[nodiscard]] bool is_passing(const sql::problem& why);
+
+// `doing` is what failed: "XA PREPARE on orders-db".
+[[nodiscard]] error failure(const sql::problem& why, const std::string& doing, std::string xid = {});
+
+}  // namespace vow::mysql

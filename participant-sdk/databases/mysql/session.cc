@@ -1,0 +1,100 @@
+#include "participant-sdk/databases/mysql/session.h"
+
+#include <utility>
+
+#include "participant-sdk/databases/mysql/error_mapping.h"
+#include "participant-sdk/databases/sql/values.h"
+
+namespace vow::mysql {
+
+namespace {
+
+// An SQL expression: assignments for a SET, of all that the program's function may have set when it connected.
+std::string setting_up(const std::string& isolation_variable) {
+  std::string all = "CONCAT('SET SESSION ',";
+  for (const char* number :
+       {"foreign_key_checks", "unique_checks", "sql_safe_updates", "group_concat_max_len", "autocommit",
+        "innodb_lock_wait_timeout", "lock_wait_timeout", "wait_timeout"})
+    all += "'" + std::string(number) + "=',@@" + number + ",',',";
+  for (const std::string& text :
+       {std::string("time_zone"), std::string("sql_mode"), std::string("character_set_client"),
+        std::string("character_set_results"), std::string("lc_time_names"), isolation_variable})
+    all += "'" + text + "=',QUOTE(@@" + text + "),',',";
+  return all + "'collation_connection=',QUOTE(@@collation_connection))";
+}
+
+}  // namespace
+
+session::session(std::unique_ptr<sql::connection> on) : connection_(std::move(on)) {
+  if (connection_ == nullptr) throw failures::no_connection();
+  // MySQL has server_uuid, MariaDB has server_uid. Both stay the same when the server restarts. A clone of the
+  // server may have the same one; port and directory tell clones on one host apart.
+  for (const auto& row :
+       run("SHOW SESSION VARIABLES WHERE Variable_name IN ('server_uuid', 'server_uid', "
+           "'server_id', 'hostname', 'port', 'datadir', 'xa_detach_on_prepare', 'tx_isolation', "
+           "'transaction_isolation')")
+           .rows) {
+    if (row.at(0) == "xa_detach_on_prepare") {
+      server_.detaches_at_prepare = row.at(1) == "ON";
+      still_detaches_ =
+          server_.detaches_at_prepare ? " AND @@xa_detach_on_prepare" : " AND NOT @@xa_detach_on_prepare";
+    } else if (sql::text(row.at(0)).ends_with("_isolation")) {
+      isolation_variable_ = sql::text(row.at(0));
+    } else {
+      server_.identity += sql::text(row.at(0)) + "=" + sql::text(row.at(1)) + " ";
+    }
+  }
+  const auto row =
+      run("SELECT DATABASE(), VERSION(), CONNECTION_ID(), " + setting_up(isolation_variable_)).rows.at(0);
+  home_ = sql::text(row.at(0));
+  number_ = sql::number(row.at(2));
+  set_up_ = sql::text(row.at(3));
+  server_.is_mariadb = sql::text(row.at(1)).find("MariaDB") != std::string::npos;
+}
+
+std::optional<sql::problem> session::try_run(const std::string& sql, sql::answer* into) {
+  try {
+    sql::answer got = connection_->run(sql);
+    if (into != nullptr) *into = std::move(got);
+    return std::nullopt;
+  } catch (const sql::failure& why) {
+    return why.about();
+  }
+}
+
+std::optional<sql::problem> session::try_run(const std::string& first, const std::string& second) {
+  if (server_.is_mariadb) return try_run("BEGIN NOT ATOMIC " + first + "; " + second + "; END");
+  const auto problem = try_run(first);
+  return problem ? problem : try_run(second);
+}
+
+sql::answer session::run(const std::string& sql) {
+  sql::answer all;
+  if (const auto problem = try_run(sql, &all)) throw failure(*problem, "\"" + sql.substr(0, 200) + "\"");
+  return all;
+}
+
+std::string session::is_at_home() const {
+  return "COALESCE(DATABASE(),'')=x'" + sql::in_hex(home_) + "'" + still_detaches_;
+}
+
+bool session::renew() {
+  connection_->end_work();
+  if (!connection_->reset()) return false;
+  // Most programs have set nothing that a reset does not bring back.
+  if (!is_reset_enough_) {
+    sql::answer now;
+    if (try_run("SELECT DATABASE()," + setting_up(isolation_variable_), &now)) return false;
+    if (sql::text(now.rows.at(0).at(0)) != home_) return false;
+    is_reset_enough_ = sql::text(now.rows.at(0).at(1)) == set_up_;
+  }
+  return *is_reset_enough_ || !try_run(set_up_);
+}
+
+std::string session::isolated(sql::isolation level) const {
+  static constexpr const char* levels[] = {"", "READ-COMMITTED", "REPEATABLE-READ", "SERIALIZABLE"};
+  if (level == sql::isolation::as_the_server_has_it) return {};
+  return isolation_variable_ + "='" + levels[static_cast<int>(level)] + "'";
+}
+
+}  // namespace vow::mysql

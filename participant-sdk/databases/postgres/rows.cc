@@ -1,0 +1,75 @@
+// PostgreSQL's dialect, what a transaction asks of a row, and who has the row if it is not to be had.
+#include <fmt/format.h>
+
+#include "participant-sdk/databases/postgres/server.h"
+#include "participant-sdk/databases/sql/values.h"
+
+namespace vow::postgres {
+namespace {
+
+// The server takes such a literal for whatever type its column has. No quote and no backslash stands in it as such,
+// whatever the client's encoding and the server's settings make of them.
+std::string literal(const column_value& of) {
+  std::string text = "E'";
+  for (const char c : of.text()) {
+    if (c == '\'' || c == '\\' || c == '\0') {
+      text += fmt::format("\\x{:02x}", static_cast<unsigned>(c));
+    } else {
+      text += c;
+    }
+  }
+  return text + "'";
+}
+
+// A row says by its xmax which transaction has locked it, unless several share it.
+std::string holder_of(server& in, const row_request& about) {
+  const std::string asked = fmt::format(
+      R"(with by as (select xmax::text as number from {} limit 1)
+         select coalesce(
+           (select format('%s, prepared %s s ago', gid, extract(epoch from clock_timestamp() - prepared)::int)
+              from pg_catalog.pg_prepared_xacts, by where transaction::text = number),
+           (select format('session %s (%s), whose transaction began %s s ago', pid,
+                          coalesce(nullif(application_name, ''), usename),
+                          extract(epoch from clock_timestamp() - xact_start)::int)
+              from pg_catalog.pg_stat_activity, by where backend_xid::text = number)))",
+      sql::place_of(about, dialect));
+  try {
+    server::lease on = in.take_spare();
+    const sql::answer found = on->run(asked);
+    on.give_back();
+    return found.rows.empty() ? std::string() : sql::text(found.rows[0][0]);
+  } catch (const std::exception&) {
+    return {};  // that the row is held is what the caller has to know
+  }
+}
+
+}  // namespace
+
+const sql::dialect dialect{.now = "(extract(epoch from clock_timestamp()) * 1000)::bigint",
+                           .text = "convert_from(decode('{}', 'hex'), 'UTF8')",
+                           .bytes = "decode('{}', 'hex')",
+                           .text_of = "encode(convert_to({}, 'UTF8'), 'hex')",
+                           .bytes_of = "encode({}, 'hex')",
+                           .unless_there = "on conflict do nothing",
+                           .quote = '"',
+                           .literal = literal,
+                           .locking = " for update",
+                           .keeping = " for share"};
+
+bool server::ask(session& on, const row_request& about) {
+  try {
+    const sql::answer found = on.run(sql::statement_for(about, dialect, options_.version_column));
+    return found.changed > 0 || !found.rows.empty();
+  } catch (const sql::failure& why) {
+    sql::problem said = why.about();
+    const bool is_held =
+        said.sqlstate == "55P03" || said.sqlstate == "57014";  // for so long, or for any statement
+    if (!is_held) throw;
+    said.sqlstate = "55P03";
+    if (const std::string by = holder_of(*this, about); !by.empty())
+      said.words = trimmed(said.words) + ", held by " + by;
+    throw sql::failure(said);
+  }
+}
+
+}  // namespace vow::postgres

@@ -1,0 +1,116 @@
+// SQLite's C API as this adapter uses it: rows, statements, and what goes wrong with them.
+#pragma once
+
+#include <cstdint>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "participant-sdk/databases/sql/values.h"
+
+#include "vow/sqlite/functions.h"
+
+namespace vow::sqlite {
+
+// SQLite as the program links it. Null until use().
+extern const functions* api;
+// Throws if another copy of SQLite was named before.
+void use(const functions& of);
+
+// What SQLite itself said.
+struct engine_error : std::runtime_error {
+  engine_error(sqlite3* database, int result);
+  [[nodiscard]] bool is_busy() const { return code == SQLITE_BUSY || code == SQLITE_LOCKED; }
+  int code;
+};
+
+// One value, exactly as it is stored.
+struct value {
+  int type = SQLITE_NULL;
+  std::int64_t integer = 0;
+  double real = 0;
+  std::string bytes = {};  // of texts and blobs
+
+  bool operator==(const value&) const = default;
+  [[nodiscard]] static value of(sqlite3_value* from);
+};
+using row = std::vector<value>;
+
+using sql::in_quotes;
+
+// A connection that keeps the adapter's own statements compiled: for most of them, compiling takes longer
+// than running. It does not keep the program's statements.
+class engine {
+ public:
+  explicit engine(sqlite3* on) : on_(on) {}
+  ~engine() { forget(); }
+  engine(const engine&) = delete;
+  engine& operator=(const engine&) = delete;
+
+  operator sqlite3*() const { return on_; }  // NOLINT(google-explicit-constructor): for SQLite's functions
+  [[nodiscard]] sqlite3_stmt* take(std::string_view sql);
+  void give_back(sqlite3_stmt* one) noexcept;
+  // To be called before the connection is closed.
+  void forget() noexcept;
+
+ private:
+  static constexpr std::size_t kept_max = 200;  // there are some for each table
+
+  sqlite3* const on_;
+  std::unordered_map<std::string, sqlite3_stmt*> kept_;  // by their text; null while one is in use
+};
+
+class statement {
+ public:
+  statement(sqlite3* database, std::string_view sql);
+  statement(engine& on, std::string_view sql) : database_(on), kept_by_(&on), is_(on.take(sql)) {}
+  ~statement();
+  statement(const statement&) = delete;
+  statement& operator=(const statement&) = delete;
+
+  statement& bind(int at, std::int64_t integer);
+  statement& bind(int at, std::string_view text);
+  statement& bind(int at, const value& of);
+  statement& bind_blob(int at, std::string_view bytes);
+  statement& bind_all(const row& values, int from = 1);
+
+  // True if there is a row.
+  bool step();
+  void run();
+  // Returns SQLite's result code.
+  [[nodiscard]] int try_run();
+  void reset();
+
+  [[nodiscard]] int columns() const { return api->column_count(is_); }
+  [[nodiscard]] std::int64_t integer(int at) const;
+  [[nodiscard]] bool is_null(int at) const;
+  [[nodiscard]] std::string text(int at) const;
+  [[nodiscard]] std::string blob(int at) const;
+  [[nodiscard]] row whole() const;
+
+ private:
+  statement& checked(int result);
+  [[nodiscard]] std::string bytes(const void* data, int at) const;
+
+  sqlite3* database_;
+  engine* kept_by_ = nullptr;
+  sqlite3_stmt* is_;
+};
+
+void execute(sqlite3* database, const std::string& sql);
+// Of one statement.
+[[nodiscard]] sql::answer answer_to(sqlite3* database, const std::string& sql);
+
+// `on` is a sqlite3* or an engine.
+[[nodiscard]] std::int64_t integer_of(auto& on, std::string_view query) {
+  statement asked(on, query);
+  return asked.step() ? asked.integer(0) : 0;
+}
+[[nodiscard]] std::string text_of(auto& on, std::string_view query) {
+  statement asked(on, query);
+  return asked.step() ? asked.text(0) : std::string();
+}
+
+}  // namespace vow::sqlite

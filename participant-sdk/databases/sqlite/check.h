@@ -1,0 +1,21 @@
+// Finds what stands in the way of branches in a SQLite database, for `vow doctor`. It only reads.
+#pragma once
+
+#include <vector>
+
+#include "participant-sdk/databases/sqlite/database.h"
+
+#include "vow/doctor.h"
+
+namespace vow::sqlite {
+
+// A resource does not start if one of these finds something that blocks.
+[[nodiscard]] std::vector<finding> check_library();
+[[nodiscard]] std::vector<finding> check_settings(engine& on);
+
+[[nodiscard]] std::vector<finding> check(sqlite3* connection,
+                                         const std::string& version_column = options().version_column);
+// As above, for a database that this process uses.
+[[nodiscard]] std::vector<finding> check(database& in);
+
+}  // namespace vow::sqlite

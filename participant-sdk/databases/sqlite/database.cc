@@ -1,0 +1,187 @@
+#include "participant-sdk/databases/sqlite/database.h"
+
+#include <algorithm>
+#include <map>
+#include <new>
+#include <set>
+
+#include "participant-sdk/databases/sqlite/check.h"
+#include "participant-sdk/databases/sqlite/errors.h"
+#include "participant-sdk/databases/sqlite/authorizer.h"
+
+namespace vow::sqlite {
+
+// Of this process. A program may make a resource before main().
+struct database::Registry {
+  std::mutex mutex;  // guards what follows
+  std::set<identity> files;
+  std::map<const sqlite3*, const database*> by_connection;
+};
+
+database::Registry& database::all() {
+  static Registry all;
+  return all;
+}
+
+const database* database::of(const sqlite3* connection) {
+  const std::lock_guard lock(all().mutex);
+  const auto at = all().by_connection.find(connection);
+  return at == all().by_connection.end() ? nullptr : at->second;
+}
+
+database::database(std::string path, options how) : path_(std::move(path)), how_(std::move(how)) {
+  try {
+    open();
+    claim();
+    set_up();
+    install_hooks();
+  } catch (const engine_error& why) {
+    const std::string said = why.what();
+    close();
+    throw failures::cannot_use(path_, said);
+  } catch (...) {
+    close();
+    throw;
+  }
+}
+
+// A child of fork() must not close the connection: this would checkpoint the file while its parent uses it.
+database::~database() {
+  if (is_of_this_process()) {
+    close();
+  } else {
+    (void)engine_.release();
+  }
+}
+
+// Statements that a program still keeps hold the connection open, but can no longer write anything.
+void database::close() noexcept {
+  if (connection_ == nullptr) return;
+  engine_.reset();
+  if (how_.connection && !has_hooks_) {  // another resource may have some there
+    connection_ = nullptr;
+    const std::lock_guard lock(all().mutex);
+    if (claimed_) all().files.erase(identity_);
+    return;
+  }
+  api->set_authorizer(connection_, nullptr, nullptr);
+  api->preupdate_hook(connection_, nullptr, nullptr);
+  if (how_.connection) {
+    api->commit_hook(connection_, nullptr, nullptr);
+  } else {
+    api->commit_hook(
+        connection_, [](void*) { return 1; }, nullptr);
+    api->close_v2(connection_);
+  }
+  const std::lock_guard lock(all().mutex);
+  all().by_connection.erase(std::exchange(connection_, nullptr));
+  if (claimed_) all().files.erase(identity_);
+}
+
+void database::refuse(const std::vector<finding>& found) const {
+  for (const finding& each : found) {
+    if (each.how != severity::blocks || (each.code == "VOW-5153" && how_.may_lose_on_power_failure)) continue;
+    throw misuse({each.code, path_ + " cannot be used as it is: " + each.what, each.remedy, {}});
+  }
+}
+
+void database::open() {
+  refuse(check_library());
+  connection_ = how_.connection.get();
+  const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX;
+  const int result =
+      connection_ != nullptr ? SQLITE_OK : api->open_v2(path_.c_str(), &connection_, flags, how_.vfs);
+  if (connection_ == nullptr) throw std::bad_alloc();
+  if (result != SQLITE_OK) throw engine_error(connection_, result);
+  api->busy_timeout(connection_, static_cast<int>(how_.wait_max.count()));
+  engine_ = std::make_unique<engine>(connection_);
+}
+
+void database::claim() {
+  struct stat status {};
+  if (::stat(path_.c_str(), &status) != 0) return;  // another file system than the usual one
+  identity_ = {status.st_dev, status.st_ino};
+  const std::lock_guard lock(all().mutex);
+  claimed_ = all().files.insert(identity_).second;
+  if (!claimed_) throw failures::opened_twice(path_);
+}
+
+void database::set_up() {
+  execute(connection_, "PRAGMA synchronous = FULL");
+  if (how_.on_open) how_.on_open(connection_);
+  const std::string mode = text_of(connection_, "PRAGMA journal_mode = WAL");
+  if (mode != "wal") throw failures::no_wal(path_, mode);
+  refuse(check_settings(*engine_));
+  foreign_keys_ = integer_of(connection_, "PRAGMA foreign_keys") != 0;
+}
+
+void database::install_hooks() {
+  has_hooks_ = true;
+  {
+    const std::lock_guard lock(all().mutex);
+    all().by_connection.emplace(connection_, this);
+  }
+  api->set_authorizer(connection_, &database::authorize, this);
+  if (set_hooks() != hooks{}) throw failures::hook_in_the_way(path_);
+}
+
+void database::check_hooks(const std::string& xid) {
+  if (set_hooks() != hooks{this, this}) throw failures::hook_in_the_way(xid, path_);
+}
+
+database::hooks database::set_hooks() {
+  // Installed for good: a statement compiled without the hook could empty a table without reporting its rows.
+  void* const before_changes = api->preupdate_hook(
+      connection_,
+      [](void* self, sqlite3* on, int operation, char const* in, char const* name, sqlite3_int64 from,
+         sqlite3_int64 to) {
+        auto& is = *static_cast<database*>(self);
+        if (!is.works_as_vow() && is.noting_ != nullptr) is.noting_->note(on, operation, in, name, from, to);
+      },
+      this);
+  void* const at_commits = api->commit_hook(
+      connection_, [](void* self) { return static_cast<database*>(self)->works_as_vow() ? 0 : 1; }, this);
+  return {before_changes, at_commits};
+}
+
+int database::authorize(void* self, int action, const char* first, const char* second, const char* in,
+                        const char*) noexcept {
+  auto& is = *static_cast<database*>(self);
+  if (is.works_as_vow()) return SQLITE_OK;
+  try {
+    is.refusal_ = !is.is_at_work_ ? "no branch is at work on this connection"
+                                  : sqlite::refusal(is.tables_, action, first, second, in);
+    return is.refusal_.empty() ? SQLITE_OK : SQLITE_DENY;
+  } catch (...) {
+    return SQLITE_DENY;
+  }
+}
+
+void database::check_process() const {
+  if (!is_of_this_process()) throw failures::opened_before_fork(path_);
+}
+
+database::turn::turn(database& of, line::place& as, clock::time_point until, const std::string& xid,
+                     const std::stop_token& stop)
+    : of_(of) {
+  of.check_process();
+  if (!as.take(until, stop)) throw failures::busy(xid, of.path_, of.waiting_.obstacle());
+}
+
+database::turn::turn(database& of, clock::time_point until, const std::string& xid) : of_(of) {
+  of.check_process();
+  if (!of.waiting_.take_between(std::min(until, clock::now() + of.how_.wait_max)))
+    throw failures::busy(xid, of.path_, of.waiting_.obstacle());
+}
+
+void database::give_back() {
+  noting_ = nullptr;
+  is_at_work_ = false;
+  {
+    const std::lock_guard lock(mutex_);
+    branch_of_.clear();
+  }
+  waiting_.give_back();
+}
+
+}  // namespace vow::sqlite

@@ -1,0 +1,138 @@
+// Steps of sagas. One that works in a database takes effect once, whatever is repeated or comes late (actions.h).
+#include <utility>
+
+#include "participant-sdk/tcc/actions.h"
+#include "participant-sdk/support/errors.h"
+
+#include "vow/tx.h"
+
+namespace vow {
+
+refused::~refused() = default;
+
+namespace sdk {
+namespace {
+
+using record::state;
+
+// More than that no coordinator keeps.
+constexpr std::size_t output_bytes_max = 64 * 1024;
+
+branch_info info_of(const WantedStep& what, const Step* step = nullptr) {
+  return {
+      .xid = what.as.xid, .action = what.name, .branch = what.as.branch, .input = what.input, .step = step};
+}
+
+void check(const known_action& action, const WantedStep& what) {
+  if (what.may_be_undone && !action.cancel)
+    throw refused("the saga may have to undo " + what.name + ", which was registered without a way to do so");
+}
+
+std::string output_of(const known_action& action, const WantedStep& what, void* handle,
+                      const Step* step = nullptr) {
+  std::string output;
+  action.attempt(handle, info_of(what, step), output);
+  if (output.size() > output_bytes_max) throw output_too_long(what.as, what.name, output.size());
+  return output;
+}
+
+// Throws if the row says that the step was refused or undone, or does not say what became of it.
+std::string output_on_record(record::rows& table, const preparation& as) {
+  const auto found = table.find(as);
+  if (found && found->state == state::attempting) throw step_in_doubt(as);
+  if (found && found->state == state::committed) return found->payload;
+  throw refused(found && !found->payload.empty() ? found->payload : "it was undone before");
+}
+
+}  // namespace
+
+std::shared_ptr<const known_action> Actions::step_named(const WantedStep& what) const {
+  auto found = known(what.name);
+  if (found == nullptr || found->kind != record::kind::step) throw step_unknown(what.as, what.name);
+  return found;
+}
+
+std::string Actions::do_step(const WantedStep& what) {
+  const auto action = step_named(what);
+  if (action->runs == Runs::in_database) return do_in_database(*action, what);
+  check(*action, what);
+  if (action->runs == Runs::outside) return output_of(*action, what, nullptr);
+  std::string output;
+  what.transact([&](tx& in) { return output = output_of(*action, what, &in); });
+  return output;
+}
+
+std::string Actions::do_in_database(const known_action& action, const WantedStep& what) {
+  std::string output;
+  bool has_asked = false;  // for its row
+  bool has_begun = false;
+  try {
+    check(action, what);
+    book_->transact(what.as, [&](void* handle, record::rows& table) {
+      has_asked = true;
+      // As long as it is at work it is not `committed`: the work may end the local transaction, although it must not.
+      if (!table.add({what.as, record::kind::step, what.name, state::attempting, {}})) {
+        output = output_on_record(table, what.as);
+        return;
+      }
+      has_begun = true;
+      const Step step{table, nullptr, resource_};
+      output = output_of(action, what, handle, &step);
+      table.change(what.as, state::committed, output);
+    });
+    return output;
+  } catch (const error& why) {
+    // Somebody else has the row: another attempt at the same step.
+    if (has_asked && !has_begun && why.retryable()) throw StepAtWorkElsewhere();
+    throw;
+  } catch (const refused& why) {
+    if (!what.may_refuse) throw;
+    // It speaks for all attempts: another one may have been done, or may come later.
+    bool is_done = false;
+    book_->transact(what.as, [&](void*, record::rows& table) {
+      is_done = !table.add({what.as, record::kind::step, what.name, state::cancelled, why.what()});
+      if (is_done) output = output_on_record(table, what.as);
+    });
+    if (!is_done) throw;
+  }
+  return output;
+}
+
+void Actions::undo_step(const WantedStep& what) {
+  const auto action = step_named(what);
+  std::string given = what.output.value_or("");
+  if (action->runs == Runs::as_transaction) {
+    // Otherwise no transaction has done it, and the coordinator commits none any more.
+    if (!what.output) return;
+    if (!action->cancel) throw step_without_undo(what.as, what.name);
+    return what.transact([&](tx& in) {
+      std::string output = given;
+      action->cancel(&in, info_of(what), output);
+      return std::string();
+    });
+  }
+  if (action->runs == Runs::outside) {
+    if (!action->cancel && !what.output) return;  // then do_step() has refused
+    if (!action->cancel) throw step_without_undo(what.as, what.name);
+    return action->cancel(nullptr, info_of(what), given);
+  }
+  book_->transact(what.as, [&](void* handle, record::rows& table) {
+    const bool is_new =
+        table.add({what.as, record::kind::step, what.name, what.by_hand ? state::committed : state::cancelled,
+                   what.by_hand ? given : std::string()});
+    if (is_new && !what.by_hand) return;
+    const auto found = table.find(what.as);
+    // The operator has looked at it since.
+    const bool is_settled = found && found->state == state::attempting && what.by_hand;
+    if (found && found->state == state::attempting && !is_settled) throw step_in_doubt(what.as);
+    if (!is_settled && (!found || found->state != state::committed)) return;
+    if (!action->cancel) throw step_without_undo(what.as, what.name);
+    const Step step{table, nullptr, resource_};
+    std::string output = is_settled ? given : found->payload;
+    action->cancel(handle, info_of(what, &step), output);
+    table.change(what.as, state::cancelled, {});
+  });
+}
+
+}  // namespace sdk
+}  // namespace vow

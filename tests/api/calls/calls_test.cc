@@ -1,0 +1,208 @@
+// Thrift and HTTP differ in bytes and in nothing else, and the interface file says what the code says.
+#include <cstdlib>
+#include <fstream>
+#include <sstream>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <thrift/protocol/TBinaryProtocol.h>
+#include <thrift/transport/TBufferTransports.h>
+
+#include "coordinator/common/base/random.h"
+#include "coordinator/api/calls/call.h"
+#include "coordinator/api/calls/json.h"
+#include "coordinator/api/calls/openapi.h"
+#include "coordinator/common/json/json.h"
+#include "tests/api/http/fake_coordinator.h"
+#include "thrift/gen/client/Coordinator.h"
+
+namespace vow::calls {
+namespace {
+
+using http::FakeCoordinator;
+
+template <class Own>
+void expect_the_same_words(const std::map<int, const char*>& words) {
+  for (const auto& [number, word] : words) EXPECT_EQ(name(static_cast<Own>(number)), word);
+}
+
+TEST(Interface, HasTheWordsOfTheCoordinator) {
+  expect_the_same_words<txn::Verdict>(wire::_Verdict_VALUES_TO_NAMES);
+  expect_the_same_words<txn::Reason>(wire::_Reason_VALUES_TO_NAMES);
+  expect_the_same_words<txn::Action>(wire::_Action_VALUES_TO_NAMES);
+  expect_the_same_words<dispatch::Problem::Code>(wire::_ProblemCode_VALUES_TO_NAMES);
+  const auto& reasons = wire::_Reason_VALUES_TO_NAMES;
+  for (int reason = 0; reason < 64; ++reason) {
+    const bool is_known =
+        reason == 0 || name(static_cast<txn::Reason>(reason)) != name(static_cast<txn::Reason>(63));
+    EXPECT_EQ(reasons.contains(reason), is_known) << reason;
+  }
+}
+
+// What passes the limits is converted without another check.
+TEST(Interface, HasTheLimitsOfTheCoordinator) {
+  const std::map<std::string_view, std::uint64_t> largest{{"nonce", txn::nonce_max},
+                                                          {"session", txn::session_number_max},
+                                                          {"resource", txn::resource_name_size_max}};
+  for (const auto& [name, entry] : all_calls()) {
+    for (const Field& field : entry.method.takes) {
+      if (!largest.contains(field.name)) continue;
+      EXPECT_EQ(field.max, largest.at(field.name)) << name << ": " << field.name;
+    }
+  }
+  EXPECT_EQ(fields_of(wire::Preparation())[1].max, txn::nonce_max);
+  EXPECT_EQ(fields_of(wire::Served())[0].max, txn::resource_name_size_max);
+  EXPECT_EQ(fields_of(wire::Commit())[3].count, sagas::sagas_of_transaction_max);
+}
+
+// After a wanted change, VOW_REWRITE_DOCS=1 writes the page again.
+TEST(Interface, IsDescribedInDocs) {
+  const std::string path = "docs/openapi.json";
+  if (std::getenv("VOW_REWRITE_DOCS") != nullptr) std::ofstream(path) << openapi;
+  std::stringstream page;
+  page << std::ifstream(path).rdbuf();
+  EXPECT_TRUE(page.str() == openapi)
+      << "docs/openapi.json is out of date: VOW_REWRITE_DOCS=1 writes it again";
+}
+
+std::string came_of(const std::shared_ptr<Call>& call) {
+  FakeCoordinator coordinator;
+  bool is_done = call->is_answered();
+  if (!is_done) call->carry_out(coordinator, [&] { is_done = true; });
+  EXPECT_TRUE(is_done);
+  if (const auto problem = call->problem()) {
+    // What was got is shown as it was sent.
+    return problem->why.substr(0, problem->why.find(", got"));
+  }
+  return call->answer_as_json();
+}
+
+template <class Arguments, class Request>
+std::string by_thrift(const char* name, const Request& request) {
+  const auto buffer = std::make_shared<apache::thrift::transport::TMemoryBuffer>();
+  apache::thrift::protocol::TBinaryProtocol bytes(buffer);
+  Arguments arguments;
+  arguments.request = request;
+  arguments.write(&bytes);
+  return came_of(all_calls().at(name).from_thrift(bytes));
+}
+
+template <class Request>
+std::string by_json(const char* name, const Request& request) {
+  return came_of(all_calls().at(name).from_json(*json::parse_object(to_json(request))));
+}
+
+// Values that are good, at a limit, and beyond it.
+class Values {
+ public:
+  std::string text(std::initializer_list<const char*> all) {
+    return *(all.begin() + static_cast<std::ptrdiff_t>(random_.below(all.size())));
+  }
+  std::int64_t number(std::initializer_list<std::int64_t> all) {
+    return *(all.begin() + static_cast<std::ptrdiff_t>(random_.below(all.size())));
+  }
+  std::string xid() {
+    return random_.below(8) == 0 ? text({"", "x", "\n"}) : to_string(FakeCoordinator::some_xid());
+  }
+  std::string branch() { return text({"a", "a-1_z", "0123456789", "a", "b", "", "A", "01234567890"}); }
+  std::int64_t nonce() { return number({1, 17, 0, (1ll << 40) - 1, 1ll << 40, 5}); }
+
+ private:
+  Random random_{20'261'217};
+};
+
+TEST(Calls, ComeToTheSameBothWays) {
+  Values some;
+  std::map<std::string, int> came;
+  const auto compare = [&](const std::string& thrift, const std::string& json) {
+    EXPECT_EQ(thrift, json);
+    ++came[thrift];
+  };
+  for (int round = 0; round < 1'000; ++round) {
+    wire::Vote vote;
+    vote.xid = some.xid();
+    vote.branch = some.branch();
+    vote.nonce = some.nonce();
+    vote.resource = some.text({"db", "payments db", "\xc3\xa4", "", "a\nb", "db", "db"});
+    vote.ballot = static_cast<wire::Ballot::type>(some.number({1, 2, 3}));
+    vote.session = some.number({0, 5, (1ll << 56) - 1, 1ll << 56, 7});
+    vote.enlistment = some.number({0, -1, 5});
+    compare(by_thrift<wire::Coordinator_vote_args>("vote", vote), by_json("vote", vote));
+    vote.ballot = static_cast<wire::Ballot::type>(some.number({0, 4}));
+    EXPECT_THAT(by_thrift<wire::Coordinator_vote_args>("vote", vote), ::testing::HasSubstr(": expected "));
+
+    wire::Enlistment enlistment;
+    enlistment.xid = vote.xid;
+    enlistment.branch = vote.branch;
+    enlistment.resource = vote.resource;
+    enlistment.session = vote.session;
+    compare(by_thrift<wire::Coordinator_enlist_args>("enlist", enlistment), by_json("enlist", enlistment));
+
+    wire::Commit commit;
+    commit.xid = some.xid();
+    for (std::int64_t left = some.number({0, 1, 2}); left > 0; --left) {
+      wire::Preparation& one = commit.preparations.emplace_back();
+      one.branch = some.branch();
+      one.nonce = some.nonce();
+    }
+    commit.wait_finished_ms = static_cast<std::int32_t>(some.number({0, 1, 3'600'000, 3'600'001}));
+    compare(by_thrift<wire::Coordinator_commit_args>("commit", commit), by_json("commit", commit));
+
+    wire::Rollback rollback;
+    rollback.xid = commit.xid;
+    rollback.wait_finished_ms = commit.wait_finished_ms;
+    compare(by_thrift<wire::Coordinator_rollback_args>("rollback", rollback), by_json("rollback", rollback));
+
+    wire::Question question;
+    question.xid = some.xid();
+    if (some.number({0, 1}) == 1) question.__set_branch(some.branch());
+    if (some.number({0, 1}) == 1) question.__set_nonce(some.nonce());
+    question.involved = some.number({0, 1}) == 1;
+    compare(by_thrift<wire::Coordinator_outcome_args>("outcome", question), by_json("outcome", question));
+
+    wire::Force force;
+    force.xid = some.xid();
+    force.branch = some.branch();
+    force.committed = some.number({0, 1}) == 1;
+    force.who = some.text({"ann", "", "bob"});
+    force.why = some.text({"disk lost", "", "x"});
+    compare(by_thrift<wire::Coordinator_force_args>("force", force), by_json("force", force));
+  }
+  EXPECT_GT(came.size(), 12u) << "good and bad of many kinds";
+}
+
+// Thrift itself gives a missing field a value, and says nothing.
+TEST(Calls, ByThriftMustSayWhetherABranchCommitted) {
+  struct Forgetful : wire::Force {
+    std::uint32_t write(apache::thrift::protocol::TProtocol* to) const {
+      to->writeStructBegin("Force");
+      for (const auto& [number, text] :
+           {std::pair(1, xid), std::pair(2, branch), std::pair(4, who), std::pair(5, why)}) {
+        to->writeFieldBegin("", apache::thrift::protocol::T_STRING, static_cast<std::int16_t>(number));
+        to->writeString(text);
+      }
+      to->writeFieldStop();
+      return 0;
+    }
+  } force;
+  force.xid = to_string(FakeCoordinator::some_xid());
+  force.branch = force.who = force.why = "a";
+  const auto buffer = std::make_shared<apache::thrift::transport::TMemoryBuffer>();
+  apache::thrift::protocol::TBinaryProtocol bytes(buffer);
+  bytes.writeFieldBegin("request", apache::thrift::protocol::T_STRUCT, 1);
+  force.write(&bytes);
+  bytes.writeFieldStop();
+  EXPECT_EQ(came_of(all_calls().at("force").from_thrift(bytes)), "committed: expected true or false");
+}
+
+TEST(Calls, RefuseACommitOfAStepWhoseBranchIsNoStep) {
+  wire::Commit commit;
+  commit.xid = commit.step.xid = to_string(FakeCoordinator::some_xid());
+  commit.step.branch = "a";
+  commit.__isset.step = true;
+  EXPECT_EQ(by_thrift<wire::Coordinator_commit_args>("commit", commit),
+            "step.branch: expected the branch of a step's command");
+}
+
+}  // namespace
+}  // namespace vow::calls

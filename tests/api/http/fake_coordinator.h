@@ -1,0 +1,106 @@
+// A coordinator that says what a test wants it to say, and the loop on which it does.
+#pragma once
+
+#include <condition_variable>
+#include <deque>
+#include <future>
+#include <mutex>
+#include <thread>
+
+#include "coordinator/service/coordinator.h"
+#include "tests/api/http/single_node.h"
+#include "tests/support/scripted_coordinator.h"
+
+namespace vow::http {
+
+class FakeCoordinator final : public testing::ScriptedCoordinator {
+ public:
+  template <class Signature>
+  using On = std::function<Signature>;
+  using Answer = txn::Answer;
+  using Xid = txn::Xid;
+  template <class T>
+  using Told = Result<T, dispatch::Problem>;
+
+  static Xid some_xid();
+  static constexpr Answer committed{txn::Verdict::committed, txn::Reason::none, 0};
+
+  // What it does; each may be replaced, on the loop.
+  On<std::vector<dispatch::TransactionShown>(const dispatch::TransactionFilter&)> on_list;
+  On<std::optional<dispatch::TransactionShown>(Xid)> on_show;
+  std::vector<dispatch::SessionShown> sessions_shown;
+  std::vector<dispatch::ResourceShown> resources_shown;
+  std::vector<dispatch::Metric> metrics_shown;
+  std::vector<dispatch::Check> checks_shown;
+  std::map<NodeId, dispatch::MemberAddresses> members_shown;
+  bool leading = true;
+  // Of every act of an operator: what it was, in words; answered with this.
+  std::vector<std::string> acts;
+  Told<void> act_answer;
+  LoneNode lone_node;
+
+  FakeCoordinator();
+
+  std::vector<dispatch::TransactionShown> list(const dispatch::TransactionFilter& filter) const override {
+    return on_list(filter);
+  }
+  std::optional<dispatch::TransactionShown> show(const Xid& xid) const override { return on_show(xid); }
+  std::vector<dispatch::SessionShown> sessions() const override { return sessions_shown; }
+  std::vector<dispatch::ResourceShown> resources() const override { return resources_shown; }
+  const node::Node& node() const override { return lone_node.node(); }
+  bool is_leading() const override { return leading; }
+  dispatch::MemberAddresses leader() const override {
+    const auto at = members_shown.find(lone_node.node().raft().leadership().leader);
+    return at == members_shown.end() ? dispatch::MemberAddresses() : at->second;
+  }
+  std::map<NodeId, dispatch::MemberAddresses> members() const override { return members_shown; }
+  std::vector<dispatch::Metric> metrics() const override { return metrics_shown; }
+  std::vector<dispatch::Check> checks() const override { return checks_shown; }
+
+  Told<void> retry(const Xid& xid) override;
+  void force(const Xid& xid, txn::BranchName branch, bool is_committed, dispatch::OperatorWord word,
+             ForceDone done) override;
+  void add_member(NodeId node, dispatch::MemberAddresses addresses, ForceDone done) override;
+  void promote_member(NodeId node, ForceDone done) override;
+  void remove_member(NodeId node, ForceDone done) override;
+  Told<void> transfer_leadership(NodeId to) override;
+};
+
+// A real thread.
+class FakeLoop final : public dispatch::Loop {
+ public:
+  FakeLoop() : thread_([this] { run(); }) {}
+  ~FakeLoop() override;
+
+  bool post(std::function<void(dispatch::Coordinator&)> task) override;
+  void at_turn_end(std::function<void()>) override {}
+
+  // Runs `act` on the loop and waits for it.
+  void with(const std::function<void(FakeCoordinator&)>& act);
+  // The loop does nothing more until this is gone.
+  class Pause {
+   public:
+    explicit Pause(FakeLoop& loop);
+    ~Pause() { go_on_.set_value(); }
+
+   private:
+    std::promise<void> go_on_;
+  };
+  // How much it has yet to do.
+  [[nodiscard]] std::size_t waiting();
+  // From now on nothing is taken.
+  void refuse_everything(bool refuses);
+
+ private:
+  void run();
+
+  FakeCoordinator coordinator_;  // used by the loop alone
+  std::mutex mutex_;             // guards what follows
+  std::condition_variable wake_;
+  std::deque<std::function<void(FakeCoordinator&)>> tasks_;
+  bool refuses_ = false;
+  bool closing_ = false;
+  std::thread thread_;
+};
+
+}  // namespace vow::http

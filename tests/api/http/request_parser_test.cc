@@ -1,0 +1,85 @@
+// Requests are the same in whatever pieces they arrive.
+#include "coordinator/api/http/request_parser.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace vow::http {
+namespace {
+
+using ::testing::ElementsAre;
+
+constexpr std::size_t body_max = 100;
+const std::string three =
+    "POST /a HTTP/1.1\r\nContent-Length: 3\r\n\r\nabc"
+    "GET /b HTTP/1.1\r\nHost: x\r\n\r\n"
+    "POST /c HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nde\r\n1;x=y\r\nf\r\n0\r\n\r\n";
+
+std::vector<std::string> all_in(RequestReader& reader) {
+  std::vector<std::string> all;
+  while (const auto incoming = reader.next())
+    all.push_back(incoming->request ? incoming->request->target + " " + incoming->request->body : "refused");
+  return all;
+}
+
+TEST(RequestReader, FindsAllThatHaveArrived) {
+  RequestReader reader(body_max);
+  reader.feed(three);
+  EXPECT_THAT(all_in(reader), ElementsAre("/a abc", "/b ", "/c def"));
+  EXPECT_FALSE(reader.has_begun());
+}
+
+TEST(RequestReader, PutsPiecesTogether) {
+  for (std::size_t size = 1; size < three.size(); ++size) {
+    RequestReader reader(body_max);
+    std::vector<std::string> all;
+    for (std::size_t at = 0; at < three.size(); at += size) {
+      reader.feed(std::string_view(three).substr(at, size));
+      for (std::string& each : all_in(reader)) all.push_back(std::move(each));
+    }
+    EXPECT_THAT(all, ElementsAre("/a abc", "/b ", "/c def")) << "pieces of " << size;
+  }
+}
+
+TEST(RequestReader, AsksForABodyOnlyOnce) {
+  RequestReader reader(body_max);
+  reader.feed("POST /a HTTP/1.1\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n");
+  EXPECT_FALSE(reader.next());
+  EXPECT_TRUE(reader.wants_continue());
+  EXPECT_FALSE(reader.wants_continue());
+}
+
+TEST(RequestReader, RefusesBodiesThatAreTooLargeBeforeTheyArrive) {
+  for (const char* body : {"Content-Length: 101\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n65\r\n",
+                           "Transfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\n"}) {
+    RequestReader reader(body_max);
+    reader.feed(std::string("POST /a HTTP/1.1\r\n") + body);
+    const auto refused = reader.next();
+    ASSERT_TRUE(refused && !refused->request) << body;
+    EXPECT_EQ(refused->refusal.status, 413) << body;
+  }
+}
+
+TEST(RequestReader, RefusesHeadsThatOthersReadDifferently) {
+  for (const char* lines : {"Host: x\n\nGET /b HTTP/1.1", "X: a\r\rContent-Length: 60", "no header",
+                            " folded: x", "Content-Length: =?utf-8?Q?5?="}) {
+    RequestReader reader(body_max);
+    reader.feed(std::string("GET /a HTTP/1.1\r\nHost: x\r\n") + lines + "\r\n\r\n");
+    const auto refused = reader.next();
+    ASSERT_TRUE(refused && !refused->request) << lines;
+    EXPECT_EQ(refused->refusal.status, 400) << lines;
+  }
+}
+
+TEST(RequestReader, RefusesChunksThatCannotBeToldApart) {
+  for (const char* chunks : {"x\r\n", "-1\r\n", "2\r\nabc\r\n", " 2\r\nab\r\n", "0\r\nX: y\r\n\r\n"}) {
+    RequestReader reader(body_max);
+    reader.feed(std::string("POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n") + chunks);
+    const auto refused = reader.next();
+    ASSERT_TRUE(refused && !refused->request) << chunks;
+    EXPECT_EQ(refused->refusal.status, 400) << chunks;
+  }
+}
+
+}  // namespace
+}  // namespace vow::http

@@ -1,0 +1,131 @@
+// Each call of the interface that HTTP offers is there, and takes all of its fields.
+#include <map>
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include "coordinator/api/calls/openapi.h"
+#include "coordinator/api/http/route.h"
+#include "tests/api/http/front.h"
+
+namespace vow::http {
+namespace {
+
+const std::string some_preparation = R"({"branch":"a-1","nonce":1})";
+const std::string word = R"("who":"ann","why":"disk lost")";
+
+// For each operation a request with all fields and parameters that it can have.
+struct Example {
+  std::string path;
+  std::string body;
+};
+const std::map<std::string, Example>& examples() {
+  const std::string x = "/v1/transactions/{xid}";
+  const std::string xid = to_string(FakeCoordinator::some_xid());
+  static const std::map<std::string, Example> all{
+      {"GET /v1/transactions",
+       {"/v1/transactions?state=open&resource=db&limit=5&unfinished=true&after=" + xid, ""}},
+      {"POST /v1/transactions", {"/v1/transactions", R"({"timeout_s":30})"}},
+      {"GET " + x, {transaction(), ""}},
+      {"POST " + x + "/votes",
+       {transaction("/votes"),
+        R"({"branch":"a","nonce":1,"resource":"db","ballot":"prepared","session":2,"enlistment":3})"}},
+      {"POST " + x + "/enlistments",
+       {transaction("/enlistments"), R"({"branch":"a","resource":"db","session":2,"enlistment":3})"}},
+      {"POST " + x + "/commit",
+       {transaction("/commit"), R"({"preparations":[)" + some_preparation +
+                                    R"(],"wait_finished_ms":1,"sagas":[{"saga":{"name":"trip"})" +
+                                    R"(,"input":7,"owner":"5"}],"name":"order","step":{"xid":")" + xid +
+                                    R"(","branch":"-0_1","undoes":true,"output":{"room":7}}})"}},
+      {"POST " + x + "/rollback",
+       {transaction("/rollback"), R"({"wait_finished_ms":1,"name":"order","why":"w"})"}},
+      {"GET " + x + "/outcome", {transaction("/outcome?branch=a&nonce=1&involved=true"), ""}},
+      {"POST " + x + "/retry", {transaction("/retry"), "{" + word + "}"}},
+      {"POST " + x + "/branches/{branch}/force",
+       {transaction("/branches/a/force"), R"({"committed":true,)" + word + "}"}},
+      {"GET /v1/sessions", {"/v1/sessions", ""}},
+      {"POST /v1/sessions",
+       {"/v1/sessions",
+        R"({"process":"p","serves":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"owner":"5"})"}},
+      {"DELETE /v1/sessions/{session}", {"/v1/sessions/1", ""}},
+      {"POST /v1/sessions/{session}/poll", {"/v1/sessions/1/poll", R"({"commands_max":1,"wait_ms":1})"}},
+      {"POST /v1/sessions/{session}/reports",
+       {"/v1/sessions/1/reports",
+        R"({"reports":[{"xid":")" + xid + R"(","preparation":)" + some_preparation +
+            R"(,"action":"commit","done":false,"error":"e","elsewhere":true,"refused":true,"output":{"a":1}}]})"}},
+      {"POST /v1/sessions/{session}/waits",
+       {"/v1/sessions/1/waits",
+        R"({"waits":[{"xid":")" + xid + R"(","begun_ms":1,"works_in":["a","b"],"waits_in":"c"}]})"}},
+      {"POST /v1/sagas/running", {"/v1/sagas/running", R"({"xids":[")" + xid + R"("]})"}},
+      {"GET /v1/history",
+       {"/v1/history?id=" + xid +
+            "&kind=saga&name=n&state=done&resource=db&text=t&since_ms=1&until_ms=2&limit=3",
+        ""}},
+      {"GET /v1/sagas", {"/v1/sagas?state=done&name=trip&limit=3&unfinished=true&after=" + xid, ""}},
+      {"POST /v1/sagas/{saga}/steps",
+       {"/v1/sagas/" + xid + "/steps",
+        R"({"place":0,"name":"a","call":"POST http://b/","compensate":"none","input":7,"pivot":true,"wait_ms":1})"}},
+      {"POST /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end", R"({"undo":"w"})"}},
+      {"GET /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end?wait_ms=1", ""}},
+      {"GET /v1/sagas/{saga}", {"/v1/sagas/" + xid + ".1", ""}},
+      {"POST /v1/sagas/{saga}/act",
+       {"/v1/sagas/" + xid + "/act",
+        R"({"act":"skip","step":"a","output":{"b":null},"undone":false,)" + word + "}"}},
+      {"POST /v1/leases", {"/v1/leases", R"({"process":"p","ttl_ms":500})"}},
+      {"POST /v1/leases/{lease}/renew", {"/v1/leases/1/renew", ""}},
+      {"DELETE /v1/leases/{lease}", {"/v1/leases/1", ""}},
+      {"POST /v1/leases/{lease}/locks/{number}",
+       {"/v1/leases/1/locks/2",
+        R"({"name":"a/b","shared":true,"queue":false,"wait_ms":1,"holding":[1],"xid":")" + xid +
+            R"(","owner":"o","note":"n"})"}},
+      {"DELETE /v1/leases/{lease}/locks/{number}", {"/v1/leases/1/locks/2", ""}},
+      {"GET /v1/locks", {"/v1/locks?prefix=a&limit=3", ""}},
+      {"POST /v1/locks/revoke", {"/v1/locks/revoke", R"({"name":"a/b","token":7,)" + word + "}"}},
+      {"GET /v1/status", {"/v1/status?after=1f&wait_ms=1", ""}},
+      {"GET /v1/samples", {"/v1/samples?since_ms=1", ""}},
+      {"GET /v1/resources", {"/v1/resources", ""}},
+      {"GET /v1/cluster", {"/v1/cluster", ""}},
+      {"GET /v1/cluster/versions", {"/v1/cluster/versions", ""}},
+      {"POST /v1/cluster/members",
+       {"/v1/cluster/members", R"({"node":"44","peer":"h:1","client":"h:2","http":"h:3",)" + word + "}"}},
+      {"POST /v1/cluster/members/{node}/promote", {"/v1/cluster/members/43/promote", "{" + word + "}"}},
+      {"DELETE /v1/cluster/members/{node}", {"/v1/cluster/members/43", "{" + word + "}"}},
+      {"POST /v1/cluster/transfer", {"/v1/cluster/transfer", R"({"node":"43",)" + word + "}"}},
+  };
+  return all;
+}
+
+TEST(Routes, AnswerEachCallWithAllThatItTakes) {
+  Front front;
+  front.with([](FakeCoordinator& coordinator) {
+    coordinator.on_show = [](const auto& xid) {
+      dispatch::TransactionShown shown;
+      shown.xid = to_string(xid);
+      return std::optional(shown);
+    };
+  });
+  std::size_t offered = 0;
+  for (const auto& [name, entry] : calls::all_calls()) {
+    const calls::Method& method = entry.method;
+    if (method.verb.empty()) continue;
+    ++offered;
+    const std::string operation = fmt::format("{} {}", method.verb, method.path);
+    ASSERT_TRUE(examples().contains(operation)) << "this test has an example for each: " << operation;
+    const Example& example = examples().at(operation);
+    for (const calls::Field& field : method.takes) {
+      const bool is_said = (example.path + operation + example.body).find(field.name) != std::string::npos;
+      EXPECT_TRUE(is_said) << operation << ": the example has no " << field.name;
+    }
+    const Reply reply = call(front.port(), std::string(method.verb), example.path, example.body);
+    EXPECT_EQ(reply.status, 200) << operation << ": " << reply.body;
+  }
+  EXPECT_EQ(offered, examples().size());
+}
+
+TEST(Routes, SayWhatTheyAre) {
+  Front front;
+  EXPECT_EQ(front.get("/v1/openapi.json").body, calls::openapi);
+}
+
+}  // namespace
+}  // namespace vow::http

@@ -1,4 +1,0 @@
-vow_test(base
-  SOURCES bytes_test.cc check_test.cc few_test.cc random_test.cc slot_map_test.cc units_test.cc
-  DEPENDS base
-  LABELS asan)

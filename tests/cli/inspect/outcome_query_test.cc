@@ -1,0 +1,64 @@
+// What is made of a coordinator's answers.
+#include "coordinator/cli/inspect/outcome_query.h"
+
+#include <atomic>
+
+#include <gtest/gtest.h>
+
+#include "tests/cli/cluster_fixture.h"
+#include "tests/common/rpc/served.h"
+
+namespace vow::cli {
+namespace {
+
+// A verdict that is missing here is an error of the compiler's.
+Outcome outcome_by(txn::Verdict verdict) {
+  switch (verdict) {
+    case txn::Verdict::committed:
+      return Outcome::committed;
+    case txn::Verdict::rolled_back:
+    case txn::Verdict::nothing_to_commit:
+      return Outcome::rolled_back;
+    case txn::Verdict::taken:
+    case txn::Verdict::pending:
+    case txn::Verdict::open:
+      return Outcome::open;
+    case txn::Verdict::not_ours:
+      return Outcome::not_ours;
+    case txn::Verdict::forgotten:
+    case txn::Verdict::unknown:
+    case txn::Verdict::ask_leader:
+    case txn::Verdict::overloaded:
+    case txn::Verdict::invalid:
+      break;
+  }
+  return Outcome::not_known;
+}
+
+TEST(CellAsked, CallsNothingCommittedOrRolledBackThatIsNotFinal) {
+  rpc::Served served;
+  std::atomic<txn::Verdict> verdict{txn::Verdict::committed};
+  served.coordinator.on_outcome = [&](const auto&, const auto&, auto) { return txn::Answer{verdict.load()}; };
+  served.start();
+  CellAsked cell({{"127.0.0.1", served.port}}, std::chrono::milliseconds(1));
+  for (int number = 1; number < 100; ++number) {
+    verdict = static_cast<txn::Verdict>(number);
+    // name() says `unknown` of numbers that are no verdicts.
+    if (name(verdict.load()) == "unknown" && verdict != txn::Verdict::unknown) continue;
+    const std::vector<Outcome> outcomes = cell.outcomes({CellOfTests::of_cell(7)});
+    EXPECT_EQ(outcomes.at(0), outcome_by(verdict)) << name(verdict.load());
+  }
+}
+
+TEST(CellAsked, KnowsThatATransactionWasCommittedThoughItsPreparationsAreForgotten) {
+  rpc::Served served;
+  served.coordinator.on_outcome = [&](const auto&, const auto&, auto) {
+    return txn::Answer{txn::Verdict::forgotten, txn::Reason::only_bit_left};
+  };
+  served.start();
+  CellAsked cell({{"127.0.0.1", served.port}}, std::chrono::milliseconds(1));
+  EXPECT_EQ(cell.outcomes({CellOfTests::of_cell(7)}).at(0), Outcome::transaction_committed);
+}
+
+}  // namespace
+}  // namespace vow::cli

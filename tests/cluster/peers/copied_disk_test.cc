@@ -1,0 +1,119 @@
+// Two processes with one id, on real sockets: the member keeps its place, and nothing that the other one
+// sends is delivered.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/cluster/peers/host.h"
+
+namespace vow::peers {
+namespace {
+
+using ::testing::HasSubstr;
+
+const NodeId a(1);
+const NodeId b(2);
+constexpr std::uint64_t original = 1000;
+constexpr std::uint64_t copy = 2000;
+
+PeerLinkOptions fast() {
+  PeerLinkOptions options;
+  options.backoff_ms_min = 5;
+  options.backoff_ms_max = 20;
+  options.greet_starting_ms = 5;
+  options.identity = {.deserted_ms = 200, .paused_ms = 600'000, .closed_ms = 50};
+  return options;
+}
+
+// Node a, and a member b of which there may be a second process.
+class CopiedDisk : public ::testing::Test {
+ protected:
+  CopiedDisk() { host_a.listen(); }
+
+  std::unique_ptr<PeerHost> start_b(std::uint64_t process, std::uint16_t port = 0) {
+    auto host = std::make_unique<PeerHost>(
+        PeerHost::Options{.id = b, .port = port, .link = fast(), .process = process});
+    host->listen();
+    // As the replicated state has it, of which each process has a copy.
+    if (known_b.empty()) known_b = host->address();
+    host->links->set_peers({{a, host_a.address()}, {b, known_b}});
+    host_a.links->set_peers({{a, host_a.address()}, {b, known_b}});
+    return host;
+  }
+  // Says so until it arrives.
+  [[nodiscard]] bool is_heard(PeerHost& host, std::uint64_t number) {
+    return host_a.wait([&] {
+      host.links->send(heartbeat(b, a, number));
+      return !host_a.received.empty() && heartbeat_number(host_a.received.back()) == number;
+    });
+  }
+
+  PeerHost host_a{{.id = a, .link = fast(), .process = 1}};
+  std::string known_b;
+};
+
+TEST_F(CopiedDisk, IsRefusedWhileTheMemberRuns) {
+  const auto member = start_b(original);
+  ASSERT_TRUE(is_heard(*member, 1));
+  const auto second = start_b(copy);
+  ASSERT_TRUE(second->wait([&] {
+    second->links->send(heartbeat(b, a, 666));
+    return second->links->replaced_by().has_value();
+  }));
+  EXPECT_EQ(second->links->replaced_by(), member->address());
+  EXPECT_TRUE(host_a.wait_for_lines("node 2 runs twice: at " + member->address() + ", and now also at '" +
+                                    second->address() + "'"));
+  EXPECT_TRUE(member->wait([&] {
+    return std::any_of(member->lines.begin(), member->lines.end(), [](const std::string& line) {
+      return line.find("has this node's id (2)") != line.npos;
+    });
+  }));
+  ASSERT_TRUE(is_heard(*member, 2));
+  EXPECT_TRUE(host_a.wait([&] {
+    return std::none_of(host_a.received.begin(), host_a.received.end(),
+                        [](const node::PeerMessage& message) { return heartbeat_number(message) == 666; });
+  }));
+  EXPECT_FALSE(member->links->replaced_by());
+  EXPECT_EQ(host_a.links->what_peers_say().at(b).peer, member->address());
+}
+
+TEST_F(CopiedDisk, IsNotRecognizedInARestart) {
+  auto member = start_b(original);
+  ASSERT_TRUE(is_heard(*member, 1));
+  const std::uint16_t port = member->port;
+  member.reset();
+  member = start_b(original + 1, port);
+  EXPECT_TRUE(is_heard(*member, 2));
+}
+
+TEST_F(CopiedDisk, IsNotRecognizedInANodeThatMoved) {
+  auto member = start_b(original);
+  ASSERT_TRUE(is_heard(*member, 1));
+  member.reset();
+  member = start_b(original + 1);
+  ASSERT_NE(member->address(), known_b);
+  EXPECT_TRUE(is_heard(*member, 2));
+  EXPECT_EQ(host_a.links->what_peers_say().at(b).peer, member->address());
+  EXPECT_TRUE(member->links->old_address_is_left());
+}
+
+TEST_F(CopiedDisk, OfANodeThatIsAloneIsToldByTheNodeItself) {
+  PeerHost alone({.id = b, .link = fast(), .process = original});
+  alone.listen();
+  PeerHost second({.id = b, .link = fast(), .process = copy});
+  second.links->set_peers({{b, alone.address()}});
+  EXPECT_FALSE(second.links->old_address_is_left());
+  ASSERT_TRUE(second.wait([&] { return second.links->replaced_by().has_value(); }));
+  EXPECT_FALSE(second.links->old_address_is_left());
+  EXPECT_EQ(second.links->replaced_by(), alone.address());
+}
+
+TEST_F(CopiedDisk, IsNotRecognizedInANodeThatHasTwoNames) {
+  PeerHost alone({.id = b, .link = fast(), .process = original});
+  alone.listen();
+  alone.links->set_peers({{b, "localhost:" + std::to_string(alone.port)}});
+  EXPECT_TRUE(alone.wait([&] { return alone.links->old_address_is_left(); }));
+  EXPECT_FALSE(alone.links->replaced_by());
+}
+
+}  // namespace
+}  // namespace vow::peers

@@ -1,0 +1,4 @@
+vow_test(rpc_parts SOURCES parts_test.cc DEPENDS network_server rpc_client LABELS asan)
+vow_test(rpc_channel SOURCES channel_test.cc DEPENDS rpc rpc_client LABELS asan tsan)
+vow_test(rpc_server SOURCES server_test.cc DEPENDS rpc rpc_client thrift_peer LABELS asan tsan)
+vow_test(rpc_hostile SOURCES hostile_test.cc DEPENDS rpc rpc_client LABELS slow)

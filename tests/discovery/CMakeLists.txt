@@ -1,3 +1,0 @@
-vow_test(discovery OPTIMIZED SOURCES discovery_test.cc schedules_test.cc DEPENDS discovery)
-vow_test(discover_cell SOURCES discover_cell_test.cc DEPENDS discovery LABELS asan tsan)
-vow_test(discovery_cluster SOURCES cluster_test.cc DEPENDS discovery LABELS asan tsan)

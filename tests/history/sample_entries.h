@@ -1,0 +1,20 @@
+// Transactions that ended one after the other.
+#pragma once
+
+#include "coordinator/common/types/xid.h"
+
+namespace vow::history {
+
+inline constexpr std::uint64_t began_ms = 1'700'000'000'000;
+
+inline txn::Xid xid_of(std::uint32_t sequence) {
+  return {.cell = 1,
+          .incarnation = 1,
+          .term = 1,
+          .timeout_s = 60,
+          .begin_ms = began_ms,
+          .session = 1,
+          .sequence = sequence};
+}
+
+}  // namespace vow::history

@@ -1,0 +1,113 @@
+// A node whose disk takes nothing just now, or that can open no file, goes on as soon as that has passed.
+#include <deque>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "coordinator/node/boot.h"
+#include "coordinator/node/node.h"
+#include "storage/snapshot/file_snapshot_store.h"
+#include "storage/log/memory_log_store.h"
+#include "tests/node/journal_machine.h"
+#include "tests/support/faulty_disk.h"
+
+namespace vow::node {
+namespace {
+
+// A node that was added, and its disk, whose snapshot lane works when it is told to.
+class NoRoom : public ::testing::Test, private Transport, private Disk {
+ protected:
+  static constexpr NodeId leader{1};
+  static constexpr NodeId self{2};
+  static constexpr Term term{5};
+
+  NoRoom() {
+    EXPECT_TRUE(bootstrap(*snapshots_, machine_, {}).ok());
+    auto restored = recover(log_, *snapshots_, machine_);
+    options_.raft.self = self;
+    node_ = std::make_unique<Node>(options_, *std::move(restored), Node::Ports{*this, *this, machine_},
+                                   Random(1));
+    node_->receive(PeerMessage(raft::Message{leader, self, term, raft::Heartbeat{}}));
+    turn();
+  }
+  void turn() {
+    node_->turn();
+    for (DiskEvent& event : std::exchange(events_, {})) {
+      node_->disk_event(std::move(event));
+      node_->turn();
+    }
+  }
+  void work_at_snapshots() {
+    for (SnapshotJob& job : std::exchange(jobs_, {}))
+      events_.push_back(carry_out(std::move(job), *snapshots_));
+    turn();
+  }
+  // The whole of a snapshot of a machine that has carried out one command.
+  SnapshotChunk snapshot_from_leader() {
+    vow::testing::FaultyDisk disk(Random(3));
+    const auto store = *storage::FileSnapshotStore::open_on(disk);
+    JournalMachine machine;
+    (void)machine.apply({}, "a command");
+    auto writer = store->begin({Index(7), Term(4)}, raft::encode({.voters = {leader}, .learners = {self}}));
+    EXPECT_TRUE((*writer)->append(*machine.freeze()->next_chunk()).ok());
+    const auto meta = (*writer)->finish();
+    return {leader, self, term, meta->id, 0, Payload(*store->read_raw(meta->id, 0, meta->id.size))};
+  }
+
+  vow::testing::FaultyDisk disk_{Random(2)};
+  std::unique_ptr<storage::SnapshotStore> snapshots_ = *storage::FileSnapshotStore::open_on(disk_);
+  storage::MemoryLogStore log_{{CellId(1), self}};
+  JournalMachine machine_;
+  Options options_;
+  std::unique_ptr<Node> node_;
+  std::deque<SnapshotJob> jobs_;
+
+ private:
+  void send(PeerMessage) override {}
+  void submit(LogJob job) override {
+    std::vector<LogJob> jobs;
+    jobs.push_back(std::move(job));
+    events_.push_back(carry_out(jobs, log_));
+  }
+  void submit(SnapshotJob job) override { jobs_.push_back(std::move(job)); }
+  void retry_log() override {}
+
+  std::vector<DiskEvent> events_;
+};
+
+TEST_F(NoRoom, ASnapshotThatCannotBeOpenedIsLoadedLater) {
+  node_->receive(PeerMessage(snapshot_from_leader()));
+  work_at_snapshots();
+  ASSERT_EQ(jobs_.size(), 1u) << "it is stored, and is to be loaded";
+  disk_.set_files_used_up(true);
+  work_at_snapshots();
+  EXPECT_FALSE(node_->stopped().has_value());
+  EXPECT_TRUE(machine_.journal().empty());
+
+  disk_.set_files_used_up(false);
+  for (std::uint32_t tick = 0; tick < options_.disk_retry_ticks; ++tick) {
+    EXPECT_TRUE(jobs_.empty()) << "the disk is left alone for a while";
+    node_->tick();
+  }
+  work_at_snapshots();
+  EXPECT_EQ(machine_.journal(), std::vector<std::string>{"a command"});
+  EXPECT_EQ(node_->applied().index, Index(7));
+}
+
+TEST_F(NoRoom, ItSaysWhyUntilItHasPassed) {
+  EXPECT_EQ(node_->refusal(), "");
+  node_->disk_event(LogRefused{"the disk is full"});
+  EXPECT_EQ(node_->refusal(), "the disk is full");
+  node_->disk_event(LogWritten{});
+  EXPECT_EQ(node_->refusal(), "");
+}
+
+TEST_F(NoRoom, ASnapshotThatCannotBeReadForAFollowerStopsNobody) {
+  disk_.set_files_used_up(true);
+  node_->disk_event(carry_out(ReadSnapshot{.follower = NodeId(3), .id = {}}, *snapshots_));
+  EXPECT_FALSE(node_->stopped().has_value());
+}
+
+}  // namespace
+}  // namespace vow::node

@@ -1,0 +1,16 @@
+vow_test(sdk_names
+  SOURCES ../propagation/context_test.cc ../support/doctor_test.cc xid_generator_test.cc ../transaction/branch_names_test.cc
+  DEPENDS sdk
+  LABELS asan)
+
+vow_test(sdk_client
+  SOURCES ../transaction/completion_callbacks_test.cc ../transaction/begin_test.cc client_test.cc ../transaction/deadlock_reporter_test.cc recent_branches_test.cc newer_coordinator_test.cc ../support/parallel_test.cc ../propagation/serve_test.cc ../propagation/shared_branches_test.cc
+  DEPENDS sdk cell_in_process
+  LABELS asan tsan
+  SHARDS 3)
+
+vow_test(sdk_outage
+  SOURCES outage_test.cc
+  DEPENDS sdk cell_in_process
+  LABELS slow
+  SHARDS 2)

@@ -1,0 +1,41 @@
+// A cell of one real node, and clients that know it.
+#pragma once
+
+#include <chrono>
+#include <cstdio>
+#include <functional>
+#include <string>
+#include <thread>
+
+#include <gtest/gtest.h>
+
+#include "tests/support/in_process_cluster.h"
+#include "tests/support/eventually.h"
+#include "tests/support/temporary_directory.h"
+
+#include "vow/client.h"
+
+namespace vow::sdk {
+
+class World : public ::testing::Test {
+ protected:
+  client_options options(const std::string& process = "the test") {
+    client_options options;
+    options.coordinators = cell_.addresses();
+    options.process = process;
+    options.lease = std::chrono::minutes(10);
+    options.recovery_interval = std::chrono::milliseconds(50);
+    options.log = [](log_level level, std::string_view message) {
+      if (level >= log_level::warning) std::printf("%s\n", std::string(message).c_str());
+    };
+    return options;
+  }
+  // Returns once it has a session: the deadlines of its next transactions are for them alone.
+  static void connect(client& of) { (void)of.begin("connect"); }
+  std::uint64_t unfinished() { return cell_.figures().unfinished; }
+
+  testing::TemporaryDirectory directory_{testing::TemporaryDirectory::In::memory};
+  testing::CellInProcess cell_{1, directory_.path()};
+};
+
+}  // namespace vow::sdk

@@ -1,0 +1,222 @@
+// What a branch on MariaDB promises while its server and its connections are well.
+#include "participant-sdk/databases/mysql/xa_branch.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/sdk/databases/mysql/fixture.h"
+
+namespace vow::mysql {
+namespace {
+
+using ::testing::Contains;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using ::testing::Not;
+
+session& session_of(branch& of) { return static_cast<xa_branch&>(of).on(); }
+
+class MysqlXa : public OnSharedServer {};
+
+TEST_F(MysqlXa, NobodySeesTheWorkBeforeItIsCommitted) {
+  const preparation as = new_preparation();
+  const auto branch = database_.paid(as);
+  EXPECT_EQ(branch->prepare(), ballot::prepared);
+  EXPECT_EQ(database_.cents(1), "100");
+  EXPECT_THAT(database_.prepared(), Contains(as));
+  branch->commit();
+  EXPECT_EQ(database_.cents(1), "99");
+  EXPECT_THAT(database_.prepared(), Not(Contains(as)));
+}
+
+TEST_F(MysqlXa, NothingIsLeftOfWhatIsRolledBack) {
+  database_.paid(new_preparation(), 1)->rollback();
+  database_.prepared_payment(new_preparation(), 2)->rollback();
+  { const auto forgotten = database_.paid(new_preparation(), 3); }
+  EXPECT_EQ(database_.cents(1), "100");
+  EXPECT_EQ(database_.cents(2), "100");
+  EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 3 FOR UPDATE")[0][0], "100");
+}
+
+TEST_F(MysqlXa, EndingTwiceTheSameWayIsEndingOnce) {
+  const auto committed = database_.prepared_payment(new_preparation(), 1);
+  committed->commit();
+  committed->commit();
+  const auto undone = database_.prepared_payment(new_preparation(), 2);
+  undone->rollback();
+  undone->rollback();
+  EXPECT_EQ(database_.cents(1), "99");
+  EXPECT_EQ(database_.cents(2), "100");
+}
+
+TEST_F(MysqlXa, WhatIsNotPreparedCannotBeCommitted) {
+  const auto branch = database_.paid(new_preparation());
+  EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5247");
+  branch->rollback();
+  EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5247");
+  EXPECT_EQ(database_.cents(1), "100");
+}
+
+TEST_F(MysqlXa, APreparedBranchTakesNoMoreStatements) {
+  if (!sessions_keep_what_is_prepared()) GTEST_SKIP();
+  const auto branch = database_.paid(new_preparation());
+  MYSQL* const kept = db(*branch);
+  ASSERT_EQ(branch->prepare(), ballot::prepared);
+  EXPECT_EQ(error_of([&] { (void)db(*branch); }).code(), "VOW-5247");
+  EXPECT_EQ(error_of([&] { run(kept, "UPDATE accounts SET cents = 0"); }).code(), "VOW-5240");
+  branch->commit();
+  EXPECT_EQ(database_.cents(1), "99");
+}
+
+// The server's copy of its transactions may be old, and then a branch votes as if it had changed something.
+TEST_F(MysqlXa, ABranchThatOnlyReadVotesReadOnlyWhenTheServerCanTell) {
+  ASSERT_TRUE(eventually(
+      [&] {
+        const preparation as = new_preparation();
+        const auto branch = database_.work(as);
+        EXPECT_EQ(run(db(*branch), "SELECT * FROM accounts").size(), 3u);
+        if (branch->prepare() == ballot::prepared) {
+          branch->rollback();
+          return false;
+        }
+        EXPECT_THAT(database_.prepared(), Not(Contains(as)));
+        branch->rollback();
+        return true;
+      },
+      view_age));
+}
+
+TEST_F(MysqlXa, ABranchThatLockedOrWroteNeverVotesReadOnly) {
+  for (const char* statement :
+       {"SELECT * FROM accounts WHERE id = 1 FOR UPDATE",
+        "SELECT * FROM accounts WHERE id = 1 LOCK IN SHARE MODE",
+        "SELECT * FROM accounts WHERE id = 77 FOR UPDATE", "UPDATE accounts SET cents = cents WHERE id = 1",
+        "INSERT INTO accounts VALUES (9,0)", "DELETE FROM accounts WHERE id = 77"}) {
+    // Until the server has told for certain; a new name each time.
+    ASSERT_TRUE(eventually(
+        [&] {
+          const auto branch = database_.work(new_preparation());
+          run(db(*branch), statement);
+          const auto known = has_changed_anything(session_of(*branch), new_preparation().name());
+          EXPECT_NE(known, std::optional(false)) << statement;
+          EXPECT_EQ(branch->prepare(), ballot::prepared) << statement;
+          branch->rollback();
+          return known.has_value();
+        },
+        view_age))
+        << statement;
+  }
+}
+
+// What the server shows was right a moment ago: the work came after it.
+TEST_F(MysqlXa, AnOldViewOfATransactionIsNotBelieved) {
+  ASSERT_TRUE(eventually(
+      [&] {
+        const auto branch = database_.work(new_preparation());
+        run(db(*branch), "SELECT * FROM accounts");
+        if (has_changed_anything(session_of(*branch), new_preparation().name()) != std::optional(false))
+          return false;
+        run(db(*branch), "UPDATE accounts SET cents = 0 WHERE id = 1");
+        EXPECT_NE(has_changed_anything(session_of(*branch), new_preparation().name()), std::optional(false));
+        EXPECT_EQ(branch->prepare(), ballot::prepared);
+        branch->rollback();
+        return true;
+      },
+      view_age));
+}
+
+TEST_F(MysqlXa, ALockThatWasOnlyReadIsKeptUntilTheBranchEnds) {
+  const auto reader = database_.work(new_preparation());
+  run(db(*reader), "SELECT * FROM accounts WHERE id = 1 FOR UPDATE");
+  ASSERT_EQ(reader->prepare(), ballot::prepared);
+  const auto writer = database_.connect();
+  run(db(writer), "SET innodb_lock_wait_timeout = 0");
+  EXPECT_EQ(try_run(db(writer), "UPDATE accounts SET cents = 0 WHERE id = 1"), number::lock_wait_timeout);
+  reader->commit();
+  EXPECT_EQ(try_run(db(writer), "UPDATE accounts SET cents = 0 WHERE id = 1"), 0u);
+}
+
+TEST_F(MysqlXa, WaitingForARowIsBoundedAndMayBeTriedAgain) {
+  const auto pool = database_.serve({.lock_wait = 1s, .accept = {}});
+  const auto holder = database_.prepared_payment(new_preparation());
+  const auto second = begin(pool, new_preparation());
+  const auto before = std::chrono::steady_clock::now();
+  const error why = error_of([&] { run(db(*second), "UPDATE accounts SET cents = 0 WHERE id = 1"); });
+  EXPECT_LT(std::chrono::steady_clock::now() - before, 10s);
+  EXPECT_EQ(why.code(), "VOW-5231");
+  EXPECT_TRUE(why.retryable());
+  // Also where the user's code throws errors of its own.
+  EXPECT_TRUE(second->is_transient(std::runtime_error("too late")));
+  second->rollback();
+  holder->commit();
+}
+
+TEST_F(MysqlXa, WaitingForATableIsBoundedToo) {
+  const auto holder = database_.connect();
+  run(db(holder), "LOCK TABLES accounts WRITE");
+  const auto pool = database_.serve({.lock_wait = 1s, .accept = {}});
+  const auto waiting = begin(pool, new_preparation());
+  const auto before = std::chrono::steady_clock::now();
+  EXPECT_EQ(error_of([&] { run(db(*waiting), "SELECT * FROM accounts"); }).code(), "VOW-5231");
+  EXPECT_LT(std::chrono::steady_clock::now() - before, 10s);
+}
+
+TEST_F(MysqlXa, NoLockIsWaitedForPastTheDeadline) {
+  const auto pool = database_.serve({.lock_wait = 50s, .accept = {}});
+  const auto near_its_end = begin(pool, new_preparation(), std::chrono::steady_clock::now() + 3s);
+  EXPECT_THAT(run(db(*near_its_end), "SELECT @@innodb_lock_wait_timeout")[0][0],
+              ::testing::AnyOf("1", "2", "3"));
+}
+
+TEST_F(MysqlXa, TheVictimOfADeadlockCannotPrepareAndMayBeTriedAgain) {
+  const auto one = database_.paid(new_preparation(), 1);
+  const auto other = database_.paid(new_preparation(), 2);
+  // One of the two is chosen, and its work is lost at once.
+  unsigned error_of_one = 0;
+  std::thread crossing(
+      [&] { error_of_one = try_run(db(*one), "UPDATE accounts SET cents = 0 WHERE id = 2"); });
+  const unsigned error_of_other = try_run(db(*other), "UPDATE accounts SET cents = 0 WHERE id = 1");
+  crossing.join();
+  ASSERT_TRUE((error_of_one == number::deadlock) != (error_of_other == number::deadlock));
+  auto& victim = error_of_one == number::deadlock ? *one : *other;
+  auto& survivor = error_of_one == number::deadlock ? *other : *one;
+  EXPECT_TRUE(victim.is_transient(std::runtime_error("deadlock")));
+  const error why = error_of([&] { (void)victim.prepare(); });
+  EXPECT_THAT(why.code(), ::testing::AnyOf("VOW-5232", "VOW-5233")) << "MySQL says that it was a deadlock";
+  EXPECT_TRUE(why.retryable());
+  EXPECT_EQ(survivor.prepare(), ballot::prepared);
+  survivor.commit();
+}
+
+TEST_F(MysqlXa, StatementsThatWouldEndTheBranchAreRefusedInPlainWords) {
+  const auto branch = database_.paid(new_preparation());
+  for (const char* statement :
+       {"CREATE TABLE other (k INT)", "ALTER TABLE accounts ADD COLUMN x INT", "TRUNCATE accounts", "BEGIN",
+        "COMMIT", "ROLLBACK", "LOCK TABLES accounts WRITE", "XA START 'mine'"}) {
+    const error why = error_of([&] { run(db(*branch), statement); });
+    EXPECT_EQ(why.code(), "VOW-5240") << statement;
+    EXPECT_THAT(why.what(), HasSubstr("cannot be part of a branch")) << statement;
+    EXPECT_FALSE(why.retryable());
+  }
+  ASSERT_EQ(branch->prepare(), ballot::prepared);
+  branch->commit();
+  EXPECT_EQ(database_.cents(1), "99");
+}
+
+TEST_F(MysqlXa, RowsThatWereNotFetchedKeepABranchFromPreparing) {
+  const auto branch = database_.paid(new_preparation());
+  ASSERT_EQ(::mysql_query(db(*branch), "SELECT * FROM accounts"), 0);
+  EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5241");
+  ASSERT_TRUE(eventually([&] { return database_.served().lent() == 0; }));
+  EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
+}
+
+TEST_F(MysqlXa, NamesThatAreNotSoundReachNoStatement) {
+  preparation evil = new_preparation();
+  evil.branch = "x'; DROP";
+  EXPECT_EQ(error_of([&] { (void)begin(database_.served(), evil); }).code(), "VOW-5245");
+  EXPECT_EQ(error_of([&] { end_by_name(database_.served(), evil, ending::rollback); }).code(), "VOW-5245");
+}
+
+}  // namespace
+}  // namespace vow::mysql

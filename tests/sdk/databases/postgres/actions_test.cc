@@ -1,0 +1,59 @@
+// Actions whose records PostgreSQL keeps.
+#include "tests/sdk/tcc/contract.h"
+#include "tests/sdk/databases/postgres/fixture.h"
+
+namespace vow::postgres {
+namespace {
+
+class PostgresLedger final : public sdk::Ledger {
+ public:
+  PostgresLedger() {
+    pqxx::connection first(dsn_);
+    run(first, "create table account (balance int); insert into account values (0)");
+  }
+  std::shared_ptr<record::book> open(std::chrono::milliseconds retention) override {
+    options how;
+    how.retention = retention;
+    const auto served = std::make_shared<postgres::server>(
+        connections([this] { return std::make_unique<pqxx::connection>(dsn_); }), how);
+    return {served, served->records()};
+  }
+  void add(void* handle, int amount) override {
+    static_cast<pqxx::dbtransaction*>(handle)->exec("update account set balance = balance + " +
+                                                    std::to_string(amount));
+  }
+  int balance() override { return ask("select balance from account")[0][0].as<int>(); }
+  std::string state_of(const preparation& which) override {
+    const auto found = ask("select state from vow_branch where xid = '" + which.xid + "' and branch = '" +
+                           which.branch + "'");
+    return found.empty() ? std::string() : found[0][0].as<std::string>();
+  }
+
+  // One server for all of them.
+  static testing::PostgresServer& server() {
+    static testing::PostgresServer server({.fsync = false});
+    if (!server.is_running()) server.start();
+    return server;
+  }
+
+ private:
+  static pqxx::result run(pqxx::connection& on, const std::string& sql) {
+    return pqxx::nontransaction(on).exec(sql);
+  }
+  pqxx::result ask(const std::string& sql) const {
+    pqxx::connection other(dsn_);
+    return run(other, sql);
+  }
+  const std::string dsn_ = server().dsn(server().new_database());
+};
+
+std::unique_ptr<sdk::Ledger> make() { return std::make_unique<PostgresLedger>(); }
+
+}  // namespace
+}  // namespace vow::postgres
+
+namespace vow::sdk {
+INSTANTIATE_TEST_SUITE_P(InPostgres, ActionsContract, ::testing::Values(&vow::postgres::make));
+INSTANTIATE_TEST_SUITE_P(InPostgres, StepsContract, ::testing::Values(&vow::postgres::make));
+INSTANTIATE_TEST_SUITE_P(InPostgres, HookContract, ::testing::Values(&vow::postgres::make));
+}  // namespace vow::sdk

@@ -1,0 +1,139 @@
+// Ending and listing by name alone, as recovery and other processes do.
+
+#include "tests/sdk/databases/postgres/fixture.h"
+
+namespace vow::postgres {
+namespace {
+
+using NamesOnPostgres = OnPostgres;
+
+TEST_F(NamesOnPostgres, AnotherProcessCommitsAndRollsBackAsOftenAsItIsTold) {
+  const preparation kept = name_of(prepare(some_preparation, 1, 10));
+  const preparation undone = name_of(prepare(preparation_of("b"), 2, 20));
+  for (int i = 0; i < 2; ++i) {
+    another()->commit_prepared(kept);
+    another()->rollback_prepared(undone);
+    EXPECT_EQ(balances(), "1=10");
+  }
+  EXPECT_NO_THROW(on().rollback_prepared(preparation_of("never_was")));
+}
+
+TEST_F(NamesOnPostgres, ABranchLearnsThatItsCommitWasDoneByAnother) {
+  const auto branch = prepare(some_preparation, 1, 10);
+  another()->commit_prepared(name_of(branch));
+  EXPECT_NO_THROW(branch->commit());
+  EXPECT_EQ(balances(), "1=10");
+}
+
+TEST_F(NamesOnPostgres, ABranchThatSomebodyRolledBackIsNotCalledCommitted) {
+  const auto branch = prepare(some_preparation, 1, 10);
+  ask("rollback prepared '" + name_of(branch).name() + "'");
+  EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5222");
+  server_.restart(usual());
+  EXPECT_EQ(code_of([&] { another()->commit_prepared(name_of(branch)); }), "VOW-5222");
+  EXPECT_NO_THROW(branch->rollback());
+}
+
+TEST_F(NamesOnPostgres, ABranchThatSomebodyCommittedIsNotCalledRolledBack) {
+  const auto branch = prepare(some_preparation, 1, 10);
+  ask("commit prepared '" + name_of(branch).name() + "'");
+  EXPECT_EQ(code_of([&] { branch->rollback(); }), "VOW-5222");
+  EXPECT_EQ(code_of([&] { another()->rollback_prepared(name_of(branch)); }), "VOW-5222");
+}
+
+TEST_F(NamesOnPostgres, AnAbsentNameOnAnotherServerIsNotCalledCommitted) {
+  const testing::PostgresServer restored(usual());
+  std::string now = dsn_;
+  // Connections lead elsewhere from one moment on, as after a failover.
+  server moved(connections([&] { return std::make_unique<pqxx::connection>(now); }), {});
+  const auto branch = begin_on(moved, some_preparation);
+  work_of(*branch).exec("insert into account values (1, 10)");
+  ASSERT_EQ(branch->prepare(), ballot::prepared);
+  moved.drop_idle();
+  now = restored.dsn();
+  EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5223");
+  moved.drop_idle();
+  now = dsn_;
+  EXPECT_NO_THROW(branch->commit());
+  EXPECT_EQ(balances(), "1=10");
+}
+
+// The standby has the same system and the same databases: only its timeline tells that it is another server.
+TEST_F(NamesOnPostgres, APreparationThatAFailoverLostIsNotCalledCommitted) {
+  const testing::PostgresServer primary(usual());
+  std::string now = primary.dsn();
+  server moved(connections([&] { return std::make_unique<pqxx::connection>(now); }), {});
+  const auto prepared_as = [&](const std::string& branch) {
+    auto made = begin_on(moved, preparation_of(branch));
+    work_of(*made).exec("create table " + branch + " (a int)");
+    EXPECT_EQ(made->prepare(), ballot::prepared);
+    return made;
+  };
+  const auto arrived = prepared_as("arrived");
+  auto standby = testing::PostgresServer::standby_of(primary);
+  const auto lost = prepared_as("lost");
+  const auto undone = prepared_as("undone");
+  moved.drop_idle();
+  now = standby.dsn();
+  EXPECT_EQ(code_of([&] { return moved.take(); }), "VOW-5211") << "it would keep the timeline of a standby";
+  standby.promote();
+  EXPECT_EQ(code_of([&] { lost->commit(); }), "VOW-5223");
+  server begun_later(connecting_to(now), {});
+  EXPECT_EQ(code_of([&] { begun_later.commit_prepared(name_of(lost)); }), "VOW-5223");
+  EXPECT_NO_THROW(arrived->commit());
+  EXPECT_NO_THROW(undone->rollback()) << "nothing of it is there, as it should be";
+}
+
+TEST_F(NamesOnPostgres, AnotherDatabaseOfTheServerIsNamedAsTheMistake) {
+  const auto branch = prepare(some_preparation, 1, 10);
+  server wrong(connecting_to(server_.dsn(server_.new_database())), {});
+  EXPECT_EQ(code_of([&] { wrong.commit_prepared(name_of(branch)); }), "VOW-5113");
+  EXPECT_TRUE(wrong.list_prepared().empty());
+  branch->commit();
+}
+
+TEST_F(NamesOnPostgres, AnotherRoleIsNamedAsTheMistake) {
+  const auto branch = prepare(some_preparation, 1, 10);
+  ask("drop role if exists stranger; create role stranger login");
+  server stranger(connecting_to(dsn_ + " options='-c role=stranger'"), {});
+  EXPECT_EQ(code_of([&] { stranger.commit_prepared(name_of(branch)); }), "VOW-5112");
+  branch->commit();
+}
+
+TEST_F(NamesOnPostgres, OnlyNamesThatParseAreListedWithTheirAge) {
+  const auto ours = prepare(some_preparation, 1, 10);
+  auto other_cell = preparation_of("b", 2);
+  other_cell.xid[0] = '3';
+  const auto theirs = prepare(other_cell, 2, 20);
+  for (const char* name : {"order-7", "vow.", "vow.short.b.00000001", "VOW.x"})
+    ask(std::string("begin; lock table account in row share mode; prepare transaction '") + name + "'");
+  const auto found = on().list_prepared();
+  ASSERT_EQ(found.size(), 2u);  // whose they are, the coordinator says
+  EXPECT_EQ(found[0].which, name_of(ours));
+  EXPECT_EQ(found[1].which, name_of(theirs));
+  EXPECT_GE(found[0].age, found[1].age);
+  EXPECT_LT(found[0].age, std::chrono::minutes(1));
+  ASSERT_TRUE(comes_true([&] { return on().list_prepared()[1].age > milliseconds(20); }));
+  ours->commit();
+  EXPECT_EQ(prepared(), "5");
+}
+
+TEST_F(NamesOnPostgres, OneIsAloneAtATime) {
+  const auto other = another();
+  int runs = 0;
+  EXPECT_TRUE(on().alone([&] {
+    ++runs;
+    EXPECT_FALSE(other->alone([&] { ++runs; }));
+  }));
+  EXPECT_EQ(runs, 1);
+  EXPECT_TRUE(comes_true([&] { return other->alone([&] { ++runs; }); }));
+  EXPECT_EQ(runs, 2);
+}
+
+TEST_F(NamesOnPostgres, BeingAloneEndsWithAnException) {
+  EXPECT_THROW((void)on().alone([] { throw std::runtime_error("task"); }), std::runtime_error);
+  EXPECT_TRUE(on().alone([] {})) << "it is given up at once";
+}
+
+}  // namespace
+}  // namespace vow::postgres

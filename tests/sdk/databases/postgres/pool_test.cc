@@ -1,0 +1,270 @@
+// What the pool hands out is alive, and as new.
+
+#include <future>
+
+#include "tests/sdk/databases/postgres/fixture.h"
+
+namespace vow::postgres {
+namespace {
+
+using PoolOnPostgres = OnPostgres;
+
+TEST_F(PoolOnPostgres, IsBoundedAndWaitsNoLongerThanAllowed) {
+  server two(connecting(), {.connections_max = 2, .connection_timeout = milliseconds(50)});
+  const auto first = two.take();
+  {
+    const auto second = two.take();
+    EXPECT_EQ(code_of([&] { (void)two.take(); }), "VOW-5210");
+  }
+  EXPECT_NO_THROW((void)two.take());
+}
+
+TEST_F(PoolOnPostgres, AWaiterGetsWhatIsGivenBack) {
+  server one(connecting(), {.connections_max = 1, .connection_timeout = milliseconds(20'000)});
+  auto first = one.take();
+  const int backend = first->process().number;
+  auto second = std::async(std::launch::async, [&] { return one.take()->process().number; });
+  first.give_back();
+  EXPECT_EQ(second.get(), backend);
+}
+
+TEST_F(PoolOnPostgres, AFailedConnectionCostsNoPlace) {
+  bool is_down = true;
+  server one(connections([&] {
+               if (is_down) throw pqxx::broken_connection("down");
+               return std::make_unique<pqxx::connection>(dsn_);
+             }),
+             {.connections_max = 1, .connection_timeout = milliseconds(50)});
+  EXPECT_EQ(code_of([&] { (void)one.take(); }), "VOW-5211");
+  is_down = false;
+  EXPECT_NO_THROW((void)one.take());
+}
+
+TEST_F(PoolOnPostgres, WhatIsNotGivenBackIsClosed) {
+  const int backend = on().take()->process().number;
+  EXPECT_EQ(on().idle(), 0u);
+  EXPECT_TRUE(comes_true([&] {
+    return ask("select count(*) from pg_stat_activity where pid = " + std::to_string(backend)) == "0";
+  }));
+}
+
+TEST_F(PoolOnPostgres, NothingLeaksFromOneBranchToTheNext) {
+  served_ =
+      std::make_unique<server>(connections([this] {
+                                 auto made = std::make_unique<pqxx::connection>(dsn_);
+                                 run(*made, "set search_path = public, pg_temp; set time zone 'Asia/Tokyo'");
+                                 return made;
+                               }),
+                               options{.connections_max = 1});
+  for (const bool is_prepared : {true, false}) {
+    SCOPED_TRACE(is_prepared);
+    auto branch = begin(preparation_of("b"));
+    const auto backend = work_of(*branch).exec("select pg_backend_pid()")[0][0].as<int>();
+    work_of(*branch).exec(
+        "set statement_timeout = 1234; set search_path = nowhere; set role pg_monitor; "
+        "select pg_advisory_lock(3)");
+    if (is_prepared) {
+      work_of(*branch).exec("reset role; insert into public.account values (1, 10); set role pg_monitor");
+      ASSERT_EQ(branch->prepare(), ballot::prepared);
+      branch->commit();
+    } else {
+      work_of(*branch).exec("create temporary table t (a int)");
+      work_of(*branch).exec("listen n; declare c cursor with hold for select 1");
+      branch->rollback();
+    }
+    const auto next = begin(preparation_of("c"));
+    const auto row = work_of(*next).exec(
+        "select pg_backend_pid(), current_setting('statement_timeout'), current_setting('search_path'), "
+        "current_user, current_setting('synchronous_commit'), "
+        "(select count(*) from pg_listening_channels()), (select count(*) from pg_cursors), "
+        "to_regclass('pg_temp.t') is null, current_setting('lock_timeout'), current_setting('timezone')")[0];
+    EXPECT_EQ(row[0].as<int>(), backend) << "not the same session: nothing is shown";
+    EXPECT_EQ(row[1].as<std::string>(), "0");
+    EXPECT_EQ(row[2].as<std::string>(), "public, pg_temp");
+    EXPECT_EQ(row[3].as<std::string>(), testing::PostgresServer::user);
+    EXPECT_EQ(row[4].as<std::string>(), "on");
+    EXPECT_EQ(row[5].as<int>(), 0);
+    EXPECT_EQ(row[6].as<int>(), 0);
+    EXPECT_TRUE(row[7].as<bool>());
+    EXPECT_EQ(row[8].as<std::string>(), "2s");
+    EXPECT_EQ(row[9].as<std::string>(), "Asia/Tokyo") << "what the connect function has set does not last";
+    EXPECT_EQ(ask("select pg_try_advisory_lock(3)"), "t");
+    next->rollback();
+  }
+}
+
+// Temporary tables, listeners and cursors of work that was committed, not prepared.
+TEST_F(PoolOnPostgres, NothingLeaksFromACommitToTheNextBranch) {
+  on({.connections_max = 1}).records()->make();
+  const std::string litter =
+      "create temporary table t (a int); listen n; declare c cursor with hold for select 1; select "
+      "pg_advisory_lock(3)";
+  const auto expect_clean = [&] {
+    const auto next = begin(preparation_of("c"));
+    const auto row = work_of(*next).exec(
+        "select (select count(*) from pg_listening_channels()), (select count(*) from pg_cursors), "
+        "to_regclass('pg_temp.t') is null")[0];
+    EXPECT_EQ(row[0].as<int>(), 0);
+    EXPECT_EQ(row[1].as<int>(), 0);
+    EXPECT_TRUE(row[2].as<bool>());
+    EXPECT_EQ(ask("select pg_try_advisory_lock(3)"), "t");
+    next->rollback();
+  };
+  auto alone = preparation_of("b");
+  alone.xid = xid_of_now();
+  const auto branch = begin(alone);
+  work_of(*branch).exec(litter + "; insert into account values (1, 10)");
+  branch->commit_alone(alone);
+  expect_clean();
+  on().records()->transact(
+      alone, [&](void* handle, record::rows&) { static_cast<pqxx::dbtransaction*>(handle)->exec(litter); });
+  expect_clean();
+  EXPECT_EQ(balances(), "1=10");
+}
+
+// Else what works, and waits for the rows of prepared branches, would keep these from their end.
+TEST_F(PoolOnPostgres, BranchesAtWorkLeavePlacesForTheEndsOfOthers) {
+  on({.connections_max = 4, .connection_timeout = milliseconds(50)});
+  const auto vowed = prepare(preparation_of("a"), 1, 10);
+  std::vector<std::unique_ptr<branch>> at_work;
+  std::string refusal;
+  while (refusal.empty())
+    refusal = code_of([&] { at_work.push_back(begin(preparation_of("b", at_work.size() + 1))); });
+  EXPECT_EQ(refusal, "VOW-5210");
+  EXPECT_EQ(at_work.size(), 2u);
+  EXPECT_NO_THROW(on().records()->make()) << "steps of actions have a place too";
+  vowed->commit();
+  EXPECT_EQ(balances(), "1=10");
+}
+
+TEST_F(PoolOnPostgres, ASessionThatDiedWhileIdleIsReplacedBeforeWorkBegins) {
+  for (int i = 0; i < 2; ++i) {
+    prepare(preparation_of("b"), i, 10)->commit();
+    ASSERT_EQ(on().idle(), 1u);
+    server_.kill();
+    server_.start(usual());
+  }
+  prepare(preparation_of("b"), 5, 10)->commit();
+  EXPECT_EQ(on().list_prepared().size(), 0u);
+  EXPECT_EQ(balances(), "0=10 1=10 5=10");
+}
+
+TEST_F(PoolOnPostgres, AServerThatIsDownMayBeTriedAgain) {
+  server_.kill();
+  try {
+    (void)begin(preparation_of("b"));
+    ADD_FAILURE();
+  } catch (const error& why) {
+    EXPECT_EQ(why.code(), "VOW-5211");
+    EXPECT_TRUE(why.retryable());
+  }
+}
+
+TEST_F(PoolOnPostgres, AllSessionsPrepareAsOneOwnerWhateverTheirRole) {
+  ask("drop role if exists tenant; create role tenant; grant all on account to tenant");
+  const auto as_tenant = connections([this] {
+    auto made = std::make_unique<pqxx::connection>(dsn_);
+    // Which the tenant could not set.
+    run(*made, "set log_min_duration_statement = 5; set role tenant");
+    return made;
+  });
+  server tenants(as_tenant, {.connections_max = 1, .session_sql = "set app.shop = '42'"});
+  for (int i = 0; i < 2; ++i) {
+    const auto as = preparation_of("b", i + 1);
+    const auto branch = begin_on(tenants, as);
+    const auto row = work_of(*branch).exec(
+        "select current_user, current_setting('app.shop'), current_setting('log_min_duration_statement')")[0];
+    EXPECT_EQ(row[0].as<std::string>(), "tenant");
+    EXPECT_EQ(row[1].as<std::string>(), "42");
+    EXPECT_EQ(row[2].as<std::string>(), "5ms");
+    work_of(*branch).exec("insert into account values (" + std::to_string(i) + ", 10)");
+    ASSERT_EQ(branch->prepare(), ballot::prepared);
+    EXPECT_EQ(ask("select owner from pg_prepared_xacts where gid = '" + name_of(branch).name() + "'"),
+              testing::PostgresServer::user);
+    branch->commit();
+  }
+  EXPECT_EQ(balances(), "0=10 1=10");
+}
+
+// A pool that a program has had before Vow. Its sessions do not wait for the disk when they commit.
+class PoolOfTheProgram {
+ public:
+  explicit PoolOfTheProgram(const std::string& dsn) : one_(dsn) {
+    pqxx::nontransaction(one_).exec(
+        "set time zone 'Asia/Tokyo'; set synchronous_commit = off; set role pg_monitor");
+  }
+  std::shared_ptr<pqxx::connection> take() {
+    EXPECT_FALSE(std::exchange(is_taken_, true));
+    return {&one_, [this](pqxx::connection*) { is_taken_ = false; }};
+  }
+  [[nodiscard]] pqxx::connection& one() { return one_; }
+  [[nodiscard]] bool is_taken() const { return is_taken_; }
+
+ private:
+  pqxx::connection one_;
+  bool is_taken_ = false;
+};
+
+TEST_F(PoolOnPostgres, ConnectionsOfTheProgramsOwnPoolGoBackThereAsTheyCame) {
+  ask("grant all on account to pg_monitor");
+  PoolOfTheProgram pool(dsn_);
+  server on(connections([&] { return pool.take(); }), {.connections_max = 1, .keep_connections = false});
+  const auto expect_as_it_came = [&] {
+    ASSERT_FALSE(pool.is_taken());
+    pqxx::nontransaction look(pool.one());
+    const auto row = look.exec(
+        "select current_setting('timezone'), current_setting('synchronous_commit'), current_user, "
+        "current_setting('application_name')")[0];
+    EXPECT_EQ(row[0].as<std::string>(), "Asia/Tokyo");
+    EXPECT_EQ(row[1].as<std::string>(), "off");
+    EXPECT_EQ(row[2].as<std::string>(), "pg_monitor");
+    EXPECT_EQ(row[3].as<std::string>(), "");
+  };
+  for (const bool commits : {true, false}) {
+    const auto branch = begin_on(on, preparation_of("b", commits ? 1 : 2));
+    EXPECT_EQ(work_of(*branch).exec("show synchronous_commit")[0][0].as<std::string>(), "on");
+    work_of(*branch).exec("set application_name = 'strayed'; reset role; insert into account values (" +
+                          std::to_string(commits) + ", 10)");
+    if (commits) {
+      ASSERT_EQ(branch->prepare(), ballot::prepared);
+      expect_as_it_came();
+      branch->commit();
+    } else {
+      branch->rollback();
+    }
+    expect_as_it_came();
+  }
+  EXPECT_EQ(balances(), "1=10");
+  { const auto left_alone = begin_on(on, preparation_of("b", 3)); }
+  EXPECT_FALSE(pool.is_taken());
+  EXPECT_FALSE(pool.one().is_open()) << "a session in an unknown state went back";
+}
+
+TEST_F(PoolOnPostgres, WorkMayHaveSubtransactionsAndLargeObjects) {
+  const auto branch = begin(preparation_of("b"));
+  pqxx::dbtransaction& db = work_of(*branch);
+  db.exec("insert into account values (1, 10)");
+  try {
+    pqxx::subtransaction part(db);
+    part.exec("insert into account values (2, 10)");
+    part.exec("insert into account values (1, 10)");
+    ADD_FAILURE() << "the row was there already";
+  } catch (const pqxx::unique_violation&) {
+  }
+  {
+    pqxx::subtransaction part(db);
+    part.exec("insert into account values (3, 10)");
+    part.commit();
+  }
+  const pqxx::largeobject picture(db);
+  pqxx::largeobjectaccess(db, picture).write("portrait");
+  ASSERT_EQ(branch->prepare(), ballot::prepared);
+  branch->commit();
+  EXPECT_EQ(balances(), "1=10 3=10");
+  EXPECT_EQ(ask("select convert_from(lo_get(" + std::to_string(picture.id()) + "), 'UTF8')"), "portrait");
+  const auto hasty = begin(preparation_of("c"));
+  EXPECT_THROW(work_of(*hasty).commit(), pqxx::usage_error);
+}
+
+}  // namespace
+}  // namespace vow::postgres

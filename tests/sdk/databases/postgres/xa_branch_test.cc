@@ -1,0 +1,250 @@
+// What a branch on PostgreSQL promises while nothing goes wrong but processes and servers.
+
+#include <csignal>
+
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "tests/sdk/databases/postgres/fixture.h"
+
+namespace vow::postgres {
+namespace {
+
+using XaOnPostgres = OnPostgres;
+
+TEST_F(XaOnPostgres, NamesParse) {
+  preparation parsed;
+  EXPECT_TRUE(preparation::parse(some_preparation.name(), parsed));
+  EXPECT_EQ(parsed, some_preparation);
+}
+
+TEST_F(XaOnPostgres, NothingIsSeenBeforeTheCommitAndAllOfItAfter) {
+  auto branch = begin(some_preparation);
+  work_of(*branch).exec_params("insert into account values ($1, $2)", 1, 10);
+  EXPECT_EQ(balances(), "");
+  EXPECT_EQ(branch->prepare(), ballot::prepared);
+  EXPECT_EQ(balances(), "");
+  EXPECT_EQ(ask("select gid from pg_prepared_xacts where database = current_database()"),
+            name_of(branch).name());
+  branch->commit();
+  EXPECT_EQ(balances(), "1=10");
+  EXPECT_EQ(prepared(), "0");
+}
+
+TEST_F(XaOnPostgres, ARollbackLeavesNothing) {
+  prepare(some_preparation, 1, 10)->rollback();
+  auto working = begin(preparation_of("b"));
+  work_of(*working).exec("insert into account values (2, 20)");
+  working->rollback();
+  EXPECT_EQ(balances(), "");
+  EXPECT_EQ(prepared(), "0");
+}
+
+TEST_F(XaOnPostgres, APreparedBranchHoldsNoConnection) {
+  on({.connections_max = 1});
+  const auto first = prepare(some_preparation, 1, 10);
+  const auto second = prepare(preparation_of("b"), 2, 20);
+  EXPECT_EQ(on().idle(), 1u);
+  first->commit();
+  second->commit();
+  EXPECT_EQ(balances(), "1=10 2=20");
+}
+
+TEST_F(XaOnPostgres, EndsMayBeRepeated) {
+  const auto committed = prepare(some_preparation, 1, 10);
+  committed->commit();
+  EXPECT_NO_THROW(committed->commit());
+  const auto undone = prepare(preparation_of("b"), 2, 20);
+  undone->rollback();
+  EXPECT_NO_THROW(undone->rollback());
+  EXPECT_EQ(balances(), "1=10");
+}
+
+TEST_F(XaOnPostgres, ADestroyedBranchStaysPreparedIfItWasAndIsLostIfNot) {
+  const preparation left = name_of(prepare(some_preparation, 1, 10));
+  {
+    auto working = begin(preparation_of("b"));
+    work_of(*working).exec("insert into account values (2, 20)");
+  }
+  EXPECT_EQ(prepared(), "1");
+  on().commit_prepared(left);
+  EXPECT_EQ(balances(), "1=10");
+  // The server has ended what was not prepared: nobody waits for its row.
+  EXPECT_TRUE(comes_true(
+      [&] { return ask("select count(*) from pg_locks where locktype = 'transactionid'") == "0"; }));
+}
+
+TEST_F(XaOnPostgres, APreparedBranchSurvivesTheServer) {
+  const auto kept = prepare(some_preparation, 1, 10);
+  const auto undone = prepare(preparation_of("b"), 2, 20);
+  server_.kill();
+  server_.start();
+  EXPECT_EQ(prepared(), "2");
+  kept->commit();
+  undone->rollback();
+  EXPECT_EQ(balances(), "1=10");
+}
+
+TEST_F(XaOnPostgres, APreparedBranchSurvivesTheProcess) {
+  int ready[2];
+  ASSERT_EQ(::pipe(ready), 0);
+  const ::pid_t child = ::fork();
+  if (child == 0) {
+    const auto mine = another();
+    const auto branch = begin_on(*mine, some_preparation);
+    work_of(*branch).exec("insert into account values (1, 10)");
+    const char done = branch->prepare() == ballot::prepared ? 'y' : 'n';
+    (void)!::write(ready[1], &done, 1);
+    for (;;) ::pause();
+  }
+  char done = 0;
+  ASSERT_EQ(::read(ready[0], &done, 1), 1);
+  ::kill(child, SIGKILL);
+  ::waitpid(child, nullptr, 0);
+  ::close(ready[0]);
+  ::close(ready[1]);
+  EXPECT_EQ(done, 'y');
+  EXPECT_EQ(prepared(), "1");
+  on().commit_prepared(on().list_prepared().at(0).which);
+  EXPECT_EQ(balances(), "1=10");
+}
+
+TEST_F(XaOnPostgres, ReadingVotesReadOnly) {
+  ask("insert into account values (1, 10)");
+  auto branch = begin(some_preparation);
+  work_of(*branch).exec("select * from account");
+  EXPECT_EQ(branch->prepare(), ballot::read_only);
+  EXPECT_EQ(prepared(), "0");
+  EXPECT_EQ(on().idle(), 1u);
+}
+
+TEST_F(XaOnPostgres, WorkThatOnlyLocksIsPrepared) {
+  ask("insert into account values (1, 10)");
+  int nonce = 0;
+  for (const char* lock : {"select * from account where id = 1 for update", "select * from account for share",
+                           "select * from account for key share", "lock table account in share mode",
+                           "lock table account in row share mode", "select pg_advisory_xact_lock(5)",
+                           "select pg_advisory_xact_lock_shared(1, 2)"}) {
+    SCOPED_TRACE(lock);
+    auto branch = begin(preparation_of("b", ++nonce));
+    work_of(*branch).exec(lock);
+    EXPECT_EQ(branch->prepare(), ballot::prepared);
+    branch->rollback();
+  }
+}
+
+TEST_F(XaOnPostgres, DeferredConstraintsRunAsTheWorkDid) {
+  ask("create schema shop; create table shop.seen (id int); "
+      "create function note() returns trigger language plpgsql as "
+      "$$ begin insert into seen values (new.id); return null; end $$; "
+      "create constraint trigger noting after insert on account deferrable initially deferred "
+      "for each row execute function note()");
+  auto branch = begin(preparation_of("b"));
+  work_of(*branch).exec("set search_path = shop, public; insert into account values (1, 10)");
+  EXPECT_EQ(branch->prepare(), ballot::prepared);
+  branch->commit();
+  EXPECT_EQ(ask("select id from shop.seen"), "1");
+  EXPECT_EQ(on().take()->run("show search_path").rows[0][0], "\"$user\", public");
+}
+
+TEST_F(XaOnPostgres, ALockIsHeldUntilTheEnd) {
+  ask("insert into account values (1, 10)");
+  auto branch = begin(some_preparation);
+  work_of(*branch).exec("select * from account for update");
+  ASSERT_EQ(branch->prepare(), ballot::prepared);
+  const std::string taken = "select count(*) from (select * from account for update skip locked) t";
+  EXPECT_EQ(ask(taken), "0");
+  branch->commit();
+  EXPECT_EQ(ask(taken), "1");
+}
+
+TEST_F(XaOnPostgres, ASerializableReadIsCheckedThoughItWroteNothing) {
+  ask("insert into account values (1, 0), (2, 0)");
+  on({.isolation = isolation::serializable});
+  // The reader sees the second's work but not the first's, which came before it: no order explains that.
+  pqxx::connection first(dsn_), second(dsn_);
+  run(first, "begin isolation level serializable; select sum(balance) from account");
+  run(second, "begin isolation level serializable; update account set balance = 20 where id = 2; commit");
+  auto reader = begin(some_preparation);
+  work_of(*reader).exec("select * from account");
+  EXPECT_EQ(work_of(*reader).exec("show transaction_isolation")[0][0].as<std::string>(), "serializable");
+  EXPECT_EQ(reader->prepare(), ballot::read_only);
+  // Only since the reader has committed, not rolled back, is this one the one to fail.
+  EXPECT_ANY_THROW(run(first, "update account set balance = -11 where id = 1"); run(first, "commit"));
+}
+
+TEST_F(XaOnPostgres, WorkIsIsolatedAsTheOptionsSay) {
+  ask("alter database " + ask("select current_database()") +
+      " set default_transaction_isolation = serializable");
+  const std::pair<isolation, const char*> levels[] = {{isolation::as_the_server_has_it, "serializable"},
+                                                      {isolation::read_committed, "read committed"},
+                                                      {isolation::repeatable_read, "repeatable read"}};
+  for (const auto& [asked_for, is] : levels) {
+    const auto own = another({.isolation = asked_for});
+    const auto branch = begin_on(*own, preparation_of("b"));
+    EXPECT_EQ(work_of(*branch).exec("show transaction_isolation")[0][0].as<std::string>(), is);
+  }
+}
+
+TEST_F(XaOnPostgres, ALockWaitEndsWithinTheBoundAndMayBeTriedAgain) {
+  const auto holder = prepare(some_preparation, 1, 10);
+  auto waiter = begin(preparation_of("b"), milliseconds(100));
+  const auto start = std::chrono::steady_clock::now();
+  try {
+    work_of(*waiter).exec("insert into account values (1, 11)");
+    ADD_FAILURE() << "it got the lock";
+  } catch (const std::exception& why) {
+    EXPECT_TRUE(waiter->is_transient(why)) << why.what();
+  }
+  EXPECT_LT(std::chrono::steady_clock::now() - start, milliseconds(5'000));
+  waiter->rollback();
+  holder->commit();
+  EXPECT_EQ(balances(), "1=10");
+}
+
+TEST_F(XaOnPostgres, WhoWaitsForARowInVainIsToldWhoHasIt) {
+  ask("insert into account values (1, 10)");
+  on({.lock_timeout = milliseconds(20)});
+  const auto why_not = [&] {
+    const auto waiting = begin(preparation_of("w"));
+    try {
+      (void)waiting->ask({.table = "account", .key = {{"id", 1}}});
+    } catch (const sql::failure& why) {
+      EXPECT_TRUE(waiting->is_transient(why));
+      return std::string(why.what());
+    }
+    return std::string("it got the row");
+  };
+  const auto holder = begin(preparation_of("h"));
+  ASSERT_TRUE(holder->ask({.table = "account", .key = {{"id", 1}}}));
+  EXPECT_THAT(why_not(), ::testing::ContainsRegex(
+                             "held by session [0-9]+ \\(.+\\), whose transaction began [0-9]+ s ago"));
+  ASSERT_EQ(holder->prepare(), ballot::prepared);
+  EXPECT_THAT(why_not(), ::testing::HasSubstr("held by " + name_of(holder).name() + ", prepared "));
+  holder->rollback();
+  EXPECT_EQ(why_not(), "it got the row");
+}
+
+TEST_F(XaOnPostgres, AMistakeInTheWorkMayNotBeTriedAgain) {
+  auto branch = begin(some_preparation);
+  try {
+    work_of(*branch).exec("select 1 / 0");
+    ADD_FAILURE();
+  } catch (const std::exception& why) {
+    EXPECT_FALSE(branch->is_transient(why));
+  }
+}
+
+TEST_F(XaOnPostgres, BranchesAreAsDurableAsTheServerCan) {
+  ask("alter database " + ask("select current_database()") + " set synchronous_commit = off");
+  auto branch = begin(some_preparation);
+  EXPECT_EQ(work_of(*branch).exec("show synchronous_commit")[0][0].as<std::string>(), "on");
+  branch->rollback();
+  ask("alter database " + ask("select current_database()") + " set synchronous_commit = remote_apply");
+  on().drop_idle();
+  auto more = begin(some_preparation);
+  EXPECT_EQ(work_of(*more).exec("show synchronous_commit")[0][0].as<std::string>(), "remote_apply");
+}
+
+}  // namespace
+}  // namespace vow::postgres

@@ -1,0 +1,112 @@
+// A request that comes twice: the second one finds what the first one left, or that it is still at it.
+#include "tests/sdk/databases/postgres/fixture.h"
+
+namespace vow::postgres {
+namespace {
+
+constexpr const char* is_being_worked_on = "VOW-5212";
+constexpr const char* is_there_already = "VOW-5213";
+
+class RepeatOnPostgres : public OnPostgres {
+ protected:
+  // Each attempt has a nonce of its own.
+  std::unique_ptr<branch> try_to_begin(preparation as) {
+    as.nonce = ++nonce_;
+    return on().begin({.as = as,
+                       .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(2),
+                       .may_be_repeated = true});
+  }
+  std::unique_ptr<branch> try_to_begin(const std::string& name) { return try_to_begin(preparation_of(name)); }
+  std::string refusal_of(const std::string& name) {
+    return code_of([&] { return try_to_begin(name); });
+  }
+  // What an earlier request has left.
+  preparation found(const std::string& name) {
+    try {
+      (void)try_to_begin(name);
+    } catch (const already_prepared& why) {
+      return why.which();
+    }
+    return {};
+  }
+  static void insert(branch& into, int id) {
+    work_of(into).exec("insert into account values (" + std::to_string(id) + ", 10)");
+  }
+  std::uint64_t nonce_ = 0;
+};
+
+TEST_F(RepeatOnPostgres, TheFirstOneBegins) {
+  const auto first = try_to_begin("b");
+  insert(*first, 1);
+  EXPECT_EQ(first->prepare(), ballot::prepared);
+  first->commit();
+  EXPECT_EQ(balances(), "1=10");
+}
+
+TEST_F(RepeatOnPostgres, AConcurrentDuplicateIsToldAtOnce) {
+  const auto first = try_to_begin("b");
+  insert(*first, 1);
+  EXPECT_EQ(refusal_of("b"), is_being_worked_on);
+  EXPECT_EQ(on().idle(), 1u) << "its connection is free again";
+  EXPECT_EQ(first->prepare(), ballot::prepared);
+}
+
+TEST_F(RepeatOnPostgres, ADuplicateAfterPrepareFindsThePreparation) {
+  const auto first = try_to_begin("b");
+  insert(*first, 1);
+  ASSERT_EQ(first->prepare(), ballot::prepared);
+  EXPECT_EQ(found("b"), name_of(first));
+}
+
+TEST_F(RepeatOnPostgres, ItFindsThePreparationAfterACrashToo) {
+  {
+    const auto first = try_to_begin("b");
+    insert(*first, 1);
+    ASSERT_EQ(first->prepare(), ballot::prepared);
+  }
+  served_.reset();
+  server_.kill();
+  server_.start(usual());
+  EXPECT_EQ(refusal_of("b"), is_there_already);
+}
+
+TEST_F(RepeatOnPostgres, APreparationThatWasNotGuardedIsFoundAsWell) {
+  const auto plain = prepare(preparation_of("b", 99), 1, 10);
+  EXPECT_EQ(found("b"), name_of(plain));
+}
+
+TEST_F(RepeatOnPostgres, AfterTheEndItBeginsAnewUnderAnotherNonce) {
+  const auto first = try_to_begin("b");
+  insert(*first, 1);
+  ASSERT_EQ(first->prepare(), ballot::prepared);
+  first->commit();
+  const auto second = try_to_begin("b");  // the coordinator has decided without this nonce: it rolls back
+  insert(*second, 2);
+  EXPECT_EQ(second->prepare(), ballot::prepared);
+  EXPECT_NE(name_of(second), name_of(first));
+  on().rollback_prepared(name_of(second));
+  EXPECT_EQ(balances(), "1=10");
+}
+
+TEST_F(RepeatOnPostgres, OtherBranchesAreNotMistakenForIt) {
+  const auto first = try_to_begin("b_1");
+  insert(*first, 1);
+  // `_` stands for any character where a pattern is compared.
+  EXPECT_EQ(refusal_of("bx1"), "");
+  ASSERT_EQ(first->prepare(), ballot::prepared);
+  EXPECT_EQ(refusal_of("b"), "");
+  EXPECT_EQ(refusal_of("b_"), "");
+  auto other = preparation_of("b_1");
+  other.xid[39] = '3';
+  EXPECT_NO_THROW((void)try_to_begin(other));
+}
+
+TEST_F(RepeatOnPostgres, TheGuardIsNoWork) {
+  const auto first = try_to_begin("b");
+  work_of(*first).exec("select * from account");
+  EXPECT_EQ(first->prepare(), ballot::read_only);
+  EXPECT_EQ(refusal_of("b"), "") << "it is let go with the branch";
+}
+
+}  // namespace
+}  // namespace vow::postgres

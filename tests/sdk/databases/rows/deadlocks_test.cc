@@ -1,0 +1,134 @@
+// Transactions that wait for each other in two databases. Each waits for up to 50 s for a lock: only the search for
+// deadlocks can end this sooner.
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <latch>
+#include <memory>
+#include <string>
+#include <thread>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/sdk/client/fixture.h"
+#include "tests/sdk/databases/rows/databases.h"
+
+namespace vow::sdk {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr const char* raise_tea = "update price set cents = cents + 1 where item = 'tea'";
+
+template <class Pair>
+class AcrossDatabasesTest : public World {
+ protected:
+  using One = typename Pair::first_type;
+  using Other = typename Pair::second_type;
+
+  // The older one has locked its row in the first database, and the younger in the second, before both go on to the
+  // other. `step` gets true for the first database.
+  void cross(const std::function<void(tx& in, bool is_one)>& step) {
+    connect(client_);
+    std::latch both(2);
+    std::atomic<int> runs_of_older{0};
+    std::atomic<int> runs_of_younger{0};
+    std::atomic<bool> one_has_both{false};
+    const auto work = [&](std::atomic<int>& runs, bool begins_with_one) {
+      client_.run("cross", [&](tx& in) {
+        // PostgreSQL gives a freed row to a newcomer if the waiter is slow to wake: that would be a second deadlock.
+        EXPECT_TRUE(eventually([&] { return runs == 0 || one_has_both; }));
+        step(in, begins_with_one);
+        if (runs++ == 0) both.arrive_and_wait();
+        step(in, !begins_with_one);
+        one_has_both = true;
+      });
+    };
+    const auto begun = std::chrono::steady_clock::now();
+    {
+      std::jthread older([&] { work(runs_of_older, true); });
+      while (runs_of_older == 0) std::this_thread::yield();
+      std::jthread younger([&] { work(runs_of_younger, false); });
+    }
+    EXPECT_LT(std::chrono::steady_clock::now() - begun, 20s);
+    EXPECT_EQ(runs_of_older, 1);
+    EXPECT_EQ(runs_of_younger, 2);
+  }
+
+  One in_one_;
+  Other in_other_;
+  client client_{options()};
+  std::unique_ptr<typename One::resource> one_ = in_one_.serve(client_, "one");
+  std::unique_ptr<typename Other::resource> other_ = in_other_.serve(client_, "other");
+};
+
+using Pairs = ::testing::Types<std::pair<InPostgres, InPostgres>, std::pair<InMariadb, InMariadb>,
+                               std::pair<InSqlite, InSqlite>, std::pair<InPostgres, InMariadb>,
+                               std::pair<InMariadb, InSqlite>>;
+TYPED_TEST_SUITE(AcrossDatabasesTest, Pairs);
+
+TYPED_TEST(AcrossDatabasesTest, OfTwoStatementsThatWaitForEachOtherTheYoungerGivesWay) {
+  this->cross([&](tx& in, bool is_one) {
+    if (is_one)
+      TypeParam::first_type::ask(this->one_->enlist(in), raise_tea);
+    else
+      TypeParam::second_type::ask(this->other_->enlist(in), raise_tea);
+  });
+  EXPECT_EQ(this->in_one_.outside("select cents from price where item = 'tea'"), "2");
+  EXPECT_EQ(this->in_other_.outside("select cents from price where item = 'tea'"), "2");
+}
+
+TYPED_TEST(AcrossDatabasesTest, OfTwoLocksLikewise) {
+  this->cross([&](tx& in, bool is_one) {
+    EXPECT_TRUE(is_one ? this->one_->lock(in, "price", tea) : this->other_->lock(in, "price", tea));
+  });
+}
+
+// Two services have a database each, and their callers have none. One calls them in the other order.
+class AcrossServicesTest : public World {
+ protected:
+  struct Service {
+    explicit Service(const client_options& options)
+        : client(options), prices(in_database.serve(client, options.process)) {}
+    // Answers a call of that transaction, as over the network.
+    void raise(tx& by) {
+      call call = by.call();
+      const reply done = client.serve("raise", call.headers(),
+                                      [&](tx& in) { InPostgres::ask(prices->enlist(in), raise_tea); });
+      call.answered(done.headers);
+    }
+    [[nodiscard]] std::string cents() const {
+      return in_database.outside("select cents from price where item = 'tea'");
+    }
+    InPostgres in_database;
+    vow::client client;
+    std::unique_ptr<postgres::resource> prices;
+  };
+  Service tea_{options("tea")};
+  Service coffee_{options("coffee")};
+};
+
+TEST_F(AcrossServicesTest, ADeadlockOfTheirCallersEnds) {
+  std::latch both(2);
+  const auto work = [&](Service& first, Service& second) {
+    client caller(options("caller"));
+    int runs = 0;
+    caller.run("raise", [&](tx& in) {
+      first.raise(in);
+      if (runs++ == 0) both.arrive_and_wait();
+      second.raise(in);
+    });
+  };
+  const auto begun = std::chrono::steady_clock::now();
+  {
+    std::jthread one([&] { work(tea_, coffee_); });
+    std::jthread other([&] { work(coffee_, tea_); });
+  }
+  EXPECT_LT(std::chrono::steady_clock::now() - begun, 20s);
+  EXPECT_EQ(tea_.cents(), "2");
+  EXPECT_EQ(coffee_.cents(), "2");
+}
+
+}  // namespace
+}  // namespace vow::sdk

@@ -1,0 +1,302 @@
+// Locks on rows, and versions of rows: the same words mean the same in all databases.
+#include <chrono>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "coordinator/common/types/xid.h"
+#include "tests/sdk/client/fixture.h"
+#include "tests/sdk/databases/rows/all_databases.h"
+
+namespace vow::sdk {
+namespace {
+
+using namespace std::chrono_literals;
+using ::testing::HasSubstr;
+
+template <class Database>
+class RowsTest : public World {
+ protected:
+  RowsTest() { connect(client_); }
+  int read(tx& in, const std::string& column) {
+    return std::stoi(
+        Database::ask(prices_->enlist(in), "select " + column + " from price where item = 'tea'"));
+  }
+  void write(tx& in, int cents) {
+    Database::ask(prices_->enlist(in),
+                  "update price set cents = " + std::to_string(cents) + " where item = 'tea'");
+  }
+  [[nodiscard]] std::string cents() const {
+    return in_.outside("select cents from price where item = 'tea'");
+  }
+  static void on_threads(int count, const std::function<void()>& work) {
+    std::vector<std::jthread> threads;
+    for (int i = 0; i < count; ++i) {
+      threads.emplace_back([&work] {
+        try {
+          work();
+        } catch (const std::exception& why) {
+          ADD_FAILURE() << why.what();
+        }
+      });
+    }
+  }
+  static preparation new_preparation() {
+    static std::uint32_t sequence = 0;
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    txn::Xid xid;
+    xid.cell = 7;
+    xid.incarnation = 1;
+    xid.term = 1;
+    xid.session = 3;
+    xid.sequence = ++sequence;
+    xid.timeout_s = 60;
+    xid.begin_ms = static_cast<std::uint64_t>(std::chrono::floor<std::chrono::milliseconds>(now).count());
+    return {txn::to_string(xid), "b1", 5};
+  }
+
+  Database in_;
+  client client_{options()};
+  std::unique_ptr<typename Database::resource> prices_ = in_.serve(client_);
+};
+
+TYPED_TEST_SUITE(RowsTest, Databases, NameOfDatabase);
+
+TYPED_TEST(RowsTest, WhoLocksBeforeReadingOverwritesNothing) {
+  this->on_threads(6, [&] {
+    for (int i = 0; i < 10; ++i) {
+      this->client_.run("raise", [&](tx& in) {
+        EXPECT_TRUE(this->prices_->lock(in, "price", tea));
+        this->write(in, this->read(in, "cents") + 1);
+      });
+    }
+  });
+  EXPECT_EQ(this->cents(), "60");
+}
+
+TYPED_TEST(RowsTest, WhoLocksAfterReadingSeesWhatItHasLocked) {
+  this->on_threads(4, [&] {
+    for (int i = 0; i < 10; ++i) {
+      this->client_.run("raise", [&](tx& in) {
+        (void)this->read(in, "cents");
+        EXPECT_TRUE(this->prices_->lock(in, "price", tea));
+        this->write(in, this->read(in, "cents") + 1);
+      });
+    }
+  });
+  EXPECT_EQ(this->cents(), "40");
+}
+
+TYPED_TEST(RowsTest, WhoAdvancesTheVersionOverwritesNothing) {
+  this->on_threads(6, [&] {
+    for (int i = 0; i < 10; ++i) {
+      this->client_.run("raise", [&](tx& in) {
+        const int version = this->read(in, "version");
+        const int before = this->read(in, "cents");
+        this->prices_->advance(in, "price", tea, version);
+        this->write(in, before + 1);
+      });
+    }
+  });
+  EXPECT_EQ(this->cents(), "60");
+  EXPECT_EQ(this->in_.outside("select version from price where item = 'tea'"), "60");
+}
+
+TYPED_TEST(RowsTest, AStepOfAnActionLocksAndComparesAsATransactionDoes) {
+  const auto done = [](auto&&, const branch_info&, std::string&) {};
+  const auto raise = [this](auto&& db, const branch_info& in, std::string& how) {
+    const auto read = [&](const std::string& column) {
+      return std::stoi(TypeParam::ask(db, "select " + column + " from price where item = 'tea'"));
+    };
+    const bool is_there = how != "lock" || this->prices_->lock(in, "price", tea);
+    EXPECT_TRUE(is_there);
+    const int version = read("version");
+    const int cents = read("cents");
+    this->prices_->expect(in, "price", milk, 0);
+    this->prices_->advance(in, "price", tea, version);
+    TypeParam::ask(db, "update price set cents = " + std::to_string(cents + 1) + " where item = 'tea'");
+  };
+  const action raised = this->prices_->tcc("raise", raise, done, done);
+  this->on_threads(4, [&] {
+    for (int i = 0; i < 10; ++i)
+      this->client_.run("raise", [&](tx& in) { raised(in, i % 2 == 0 ? "lock" : "advance"); });
+  });
+  EXPECT_EQ(this->cents(), "40");
+}
+
+// When a transaction is run again, it locks the rows on which it has lost. A step that asks for one of them would wait for
+// its own transaction.
+TYPED_TEST(RowsTest, AStepFindsItsRowFreeWhenTheTransactionIsRunAgain) {
+  const auto done = [](auto&&, const branch_info&, std::string&) {};
+  const action locked = this->prices_->tcc(
+      "lock",
+      [this](auto&&, const branch_info& in, std::string&) {
+        EXPECT_TRUE(this->prices_->lock(in, "price", tea));
+      },
+      done, done);
+  // In SQLite a transaction uses its actions before its first statement.
+  const bool acts_first = std::is_same_v<TypeParam, InSqlite>;
+  int attempts = 0;
+  this->client_.run("raise", {.timeout = 10s}, [&](tx& in) {
+    ++attempts;
+    if (acts_first) locked(in);
+    const int version = this->read(in, "version");
+    if (!acts_first) locked(in);
+    this->prices_->advance(in, "price", tea, attempts == 1 ? 7 : version);
+  });
+  EXPECT_EQ(attempts, 2);
+}
+
+TYPED_TEST(RowsTest, AStepIsToldWhatIsWrongWithItsRows) {
+  const auto code_of = [&](const action& what) {
+    try {
+      this->client_.run("ask", {.retry = retry::never()}, [&](tx& in) { what(in); });
+    } catch (const error& why) {
+      return why.code();
+    }
+    return std::string("nothing");
+  };
+  const auto done = [](auto&&, const branch_info&, std::string&) {};
+  const auto old = [this](auto&&, const branch_info& in, std::string&) {
+    this->prices_->advance(in, "price", tea, 17);
+  };
+  const auto wrong = [this](auto&&, const branch_info& in, std::string&) {
+    (void)this->prices_->lock(in, "price", {{"colour", "green"}});
+  };
+  const std::unique_ptr<typename TypeParam::resource> other =
+      std::is_same_v<TypeParam, InSqlite> ? nullptr : this->in_.serve(this->client_, "other");
+  const auto elsewhere = [&](auto&&, const branch_info& in, std::string&) {
+    (void)(other ? *other : *this->prices_).lock(in, other ? "price" : "none", tea);
+  };
+  const auto nowhere = [this](const branch_info& in, std::string&) {
+    (void)this->prices_->lock(in, "price", tea);
+  };
+  const auto nothing = [](const branch_info&, std::string&) {};
+  EXPECT_EQ(code_of(this->prices_->tcc("old", old, done, done)), "VOW-5026");
+  EXPECT_EQ(code_of(this->prices_->tcc("wrong", wrong, done, done)), "VOW-5028");
+  EXPECT_EQ(code_of(this->prices_->tcc("elsewhere", elsewhere, done, done)), "VOW-5028");
+  EXPECT_EQ(code_of(this->prices_->hooks("nowhere", nowhere, nothing, nothing)), "VOW-5028");
+}
+
+TYPED_TEST(RowsTest, WhatWasExpectedIsReadAgainIfItHasChanged) {
+  const int old = 0;
+  this->in_.outside("update price set version = 1, cents = 7 where item = 'tea'");
+  int attempts = 0;
+  this->client_.run("order", [&](tx& in) {
+    const int version = ++attempts == 1 ? old : this->read(in, "version");
+    this->prices_->expect(in, "price", tea, version);
+    TypeParam::ask(this->prices_->enlist(in), "update price set cents = 70 where item = 'milk'");
+  });
+  EXPECT_EQ(attempts, 2);
+  EXPECT_EQ(this->in_.outside("select cents from price where item = 'milk'"), "70");
+}
+
+// What a form has shown to a user, for example. Its transaction locks the row when it begins again, and then knows.
+TYPED_TEST(RowsTest, AVersionFromOutsideIsNotTriedForLong) {
+  int attempts = 0;
+  try {
+    this->client_.run("save", [&](tx& in) {
+      ++attempts;
+      this->write(in, 5);
+      this->prices_->advance(in, "price", tea, 17);
+    });
+    FAIL() << "it was committed";
+  } catch (const conflict& why) {
+    EXPECT_EQ(why.code(), "VOW-5026");
+    EXPECT_THAT(why.what(), HasSubstr("price with item = tea in prices does not have version 17"));
+  }
+  EXPECT_EQ(attempts, 2);
+  EXPECT_EQ(this->cents(), "0");
+}
+
+TYPED_TEST(RowsTest, NobodyCommitsWhoWentOnAfterAConflict) {
+  const auto go_on = [&](tx& in) {
+    this->write(in, 5);
+    EXPECT_THROW(this->prices_->advance(in, "price", tea, 17), conflict);
+  };
+  EXPECT_THROW(this->client_.run("save", go_on), conflict);
+  const auto lock_nothing = [&](tx& in) {
+    this->write(in, 5);
+    EXPECT_THROW((void)this->prices_->lock(in, "price", {}), misuse);
+  };
+  EXPECT_THROW(this->client_.run("save", lock_nothing), misuse);
+  EXPECT_EQ(this->cents(), "0");
+}
+
+// Whether its transaction has changed other rows of this database, or none.
+TYPED_TEST(RowsTest, WhatIsLockedStaysSoUntilTheTransactionHasEnded) {
+  this->prices_.reset();  // SQLite lets one process open a file once
+  const auto database = this->in_.open();
+  for (const auto what : {row_request::kind::lock, row_request::kind::keep, row_request::kind::expect}) {
+    for (const bool also_writes : {true, false}) {
+      const auto branch = database->begin(
+          {.as = this->new_preparation(), .deadline = std::chrono::steady_clock::now() + 20s});
+      ASSERT_TRUE(branch->ask({.is = what, .table = "price", .key = tea, .version = 0}));
+      if (also_writes) {
+        ASSERT_TRUE(
+            branch->ask({.is = row_request::kind::advance, .table = "price", .key = milk, .version = 0}));
+      }
+      ASSERT_EQ(branch->prepare(), ballot::prepared);
+      EXPECT_ANY_THROW(this->in_.outside("update price set cents = 9 where item = 'tea'"));
+      EXPECT_EQ(this->in_.outside("select cents from price where item = 'tea'"), "0");
+      also_writes ? branch->rollback() : branch->commit();
+      this->in_.outside("update price set cents = 0 where item = 'tea'");
+    }
+  }
+}
+
+TYPED_TEST(RowsTest, WhoLocksSeveralNeedsNoOrder) {
+  std::atomic<int> attempts = 0;
+  std::atomic<bool> turned = false;
+  this->on_threads(4, [&] {
+    const bool turn = turned.exchange(!turned);
+    for (int i = 0; i < 20; ++i) {
+      this->client_.run("swap", [&](tx& in) {
+        ++attempts;
+        const std::vector<row_key> keys = turn ? std::vector{tea, milk} : std::vector{milk, tea};
+        EXPECT_EQ(this->prices_->lock_all(in, "price", keys), 2u);
+      });
+    }
+  });
+  EXPECT_EQ(attempts, 80) << "some have waited for each other";
+}
+
+TYPED_TEST(RowsTest, NothingThatIsGivenBecomesSql) {
+  const std::string odd = "it's \\' \"`odd`\" -- \xc3\xa9";
+  this->client_.run("add", [&](tx& in) {
+    auto&& db = this->prices_->enlist(in);
+    TypeParam::ask(db, "insert into price (item, cents) values ('other', 1)");
+    EXPECT_FALSE(this->prices_->lock(in, "price", {{"item", odd}}));
+    EXPECT_FALSE(this->prices_->lock(in, "price", {{"item", "' or '1' = '1"}}));
+    EXPECT_FALSE(this->prices_->lock(in, "price", {{"item", "\\' or 1 = 1 -- "}}));
+    EXPECT_TRUE(this->prices_->lock(in, "price", {{"item", "other"}, {"cents", 1}}));
+    EXPECT_TRUE(this->prices_->lock(in, "price", {{"cents", "1"}}));
+  });
+  const auto asked = [&](const std::string& table, const row_key& key) {
+    try {
+      this->client_.run("ask", [&](tx& in) { (void)this->prices_->lock(in, table, key); });
+    } catch (const misuse& why) {
+      return why.code();
+    }
+    return std::string("nothing");
+  };
+  EXPECT_EQ(asked("price", {}), "VOW-5028");
+  EXPECT_EQ(asked("price", {{"item\" = 'tea' or \"item", "x"}}), "VOW-5028");
+  EXPECT_EQ(asked("price where 1 = 1 --", tea), "VOW-5028");
+}
+
+TYPED_TEST(RowsTest, TheDoctorNamesTablesWithoutVersionsIfOthersHaveThem) {
+  const auto said = [&] { return to_text(doctor(*this->prices_)); };
+  EXPECT_THAT(said(), ::testing::Not(HasSubstr("VOW-5166")));
+  this->in_.outside("create table shelf (place int)");
+  this->in_.outside("create view all_places as select place from shelf");
+  EXPECT_THAT(said(), HasSubstr("tables without the column version: shelf\n"));
+  this->in_.outside("drop table price");
+  EXPECT_THAT(said(), ::testing::Not(HasSubstr("VOW-5166")));
+}
+
+}  // namespace
+}  // namespace vow::sdk

@@ -1,0 +1,32 @@
+#include "participant-sdk/testing/reserved_port.h"
+
+#include <cerrno>
+
+#include <gtest/gtest.h>
+
+#include "coordinator/common/net/socket.h"
+
+namespace vow::testing {
+namespace {
+
+// What the kernel answers to somebody else who wants the port for a socket of the usual kind.
+int error_of_taking(std::uint16_t port) {
+  const network::Socket other(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(port);
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  return ::bind(other.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ? 0 : errno;
+}
+
+TEST(HeldPort, StaysItsServersWhileThatIsStopped) {
+  const HeldPort port;
+  for (int start = 0; start < 2; ++start) {
+    EXPECT_EQ(error_of_taking(port.number()), EADDRINUSE);
+    const auto server = network::listen_at("127.0.0.1", port.number());
+    EXPECT_TRUE(server.ok()) << server.error();
+  }
+}
+
+}  // namespace
+}  // namespace vow::testing

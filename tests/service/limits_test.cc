@@ -1,0 +1,123 @@
+// What a leader refuses for want of room, and what it says about that.
+#include "coordinator/service/status/diagnostics.h"
+#include "tests/service/coordinator_fixture.h"
+
+namespace vow::dispatch {
+namespace {
+
+class ANodeForFewResources : public NodeCoordinatorTest {
+ protected:
+  ANodeForFewResources() : NodeCoordinatorTest(few_resources()) {}
+  static CoordinatorOptions few_resources() {
+    CoordinatorOptions with = options();
+    with.leader.transactions.open.resources_max = 3;
+    return with;
+  }
+};
+
+TEST_F(ANodeForFewResources, OpensSessionsForThoseThatAreThereHoweverFullItIs) {
+  (void)open_session({{"a", 1}, {"b", 1}, {"c", 1}});
+  EXPECT_TRUE(coordinator().open_session({"another instance", {{"a", 1}}}).ok());
+  EXPECT_TRUE(coordinator().open_session({"an initiator", {}}).ok());
+  EXPECT_FALSE(coordinator().open_session({"a newcomer", {{"d", 1}}}).ok());
+  EXPECT_EQ(refused("transactions.resources_max"), 1);
+}
+
+TEST_F(ANodeForFewResources, OpensNoSessionWithMore) {
+  (void)open_session({{"a", 1}, {"b", 1}});
+  const auto refused = coordinator().open_session({"test", {{"a", 1}, {"c", 1}, {"d", 1}}});
+  ASSERT_FALSE(refused.ok());
+  EXPECT_EQ(refused.error().code, Problem::Code::overloaded);
+  EXPECT_NE(refused.error().what.find("transactions.resources_max"), std::string::npos);
+  (void)open_session({{"a", 1}, {"b", 1}, {"c", 1}});
+  (void)open_session({{"a", 1}, {"b", 1}, {"c", 1}});
+}
+
+TEST_F(NodeCoordinatorTest, AFullBacklogRefusesNewVotesAndHidesNoOutcome) {
+  const txn::Xid earlier = begin_with_votes();
+  node.restart();
+  node.until_it_leads();
+  // Undelivered commands fill the backlog of "a" up to its limit.
+  for (std::size_t i = 0; i < backlog_max; ++i) commit(begin_with_votes());
+  node.turn();
+  EXPECT_EQ(vote(begin(), "a"), Verdict::overloaded);
+  EXPECT_EQ(vote(begin(), "c"), Verdict::taken) << "of a resource that keeps up";
+  EXPECT_EQ(vote(earlier, "a"), Verdict::rolled_back) << "of an earlier term";
+  EXPECT_EQ(refused("delivery.backlog_max"), 1);
+}
+
+class ACoordinatorWithLimits : public NodeCoordinatorTest {
+ protected:
+  ACoordinatorWithLimits() : NodeCoordinatorTest(limited()) {}
+  static CoordinatorOptions limited() {
+    CoordinatorOptions limited = options();
+    limited.leader.transactions.open.open_max = 10;
+    limited.leader.sessions_max = 1;
+    return limited;
+  }
+};
+
+TEST_F(ACoordinatorWithLimits, CountsWhatEachOfThemRefuses) {
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(vote(begin(), "a"), Verdict::taken);
+  EXPECT_EQ(vote(begin(), "a"), Verdict::overloaded);
+  EXPECT_EQ(coordinator().enlist({begin(), *txn::BranchName::from("a"), "a", {}, 11}).reason,
+            txn::Reason::too_many_open);
+  commit(begin());
+  EXPECT_EQ(refused("transactions.open_max"), 3);
+  (void)open_session();
+  EXPECT_FALSE(coordinator().open_session({"one more", {}}).ok());
+  EXPECT_EQ(refused("sessions.max"), 1);
+  EXPECT_EQ(refused("delivery.backlog_max"), 0);
+}
+
+TEST_F(ACoordinatorWithLimits, WarnsOnceWhenOneComesNearAndOnceWhenItIsReached) {
+  std::vector<std::string> warnings;
+  coordinator().on_warning([&](const std::string& words) { warnings.push_back(words); });
+  const auto room = [&] {
+    const auto all = coordinator().checks();
+    return *std::find_if(all.begin(), all.end(), [](const Check& check) { return check.name == "room"; });
+  };
+  // Of as many sessions, that none leaves too little.
+  const auto open = [&](std::uint32_t session) {
+    txn::Xid xid = begin();
+    xid.session = session;
+    EXPECT_EQ(vote(xid, "a"), Verdict::taken);
+    node.pass(100);
+  };
+  for (int i = 0; i < 10; ++i) coordinator().close_session(open_session());
+  for (std::uint32_t i = 2; i < 9; ++i) open(i);
+  EXPECT_THAT(warnings, ::testing::IsEmpty());
+  EXPECT_EQ(room().detail, "no limit is near");
+  open(9);
+  EXPECT_THAT(warnings, ::testing::ElementsAre(
+                            "8 of 10 (transactions.open_max) are in use; beyond that, requests are refused"));
+  EXPECT_TRUE(room().ok);
+  EXPECT_EQ(room().detail, warnings.at(0));
+  EXPECT_EQ(findings_of(coordinator(), {}).at(0).what, warnings.at(0) + ".");
+  EXPECT_FALSE(findings_of(coordinator(), {}).at(0).critical);
+  open(10);
+  open(11);
+  EXPECT_EQ(warnings.size(), 2u);
+  EXPECT_FALSE(room().ok);
+  EXPECT_TRUE(findings_of(coordinator(), {}).at(0).critical);
+  EXPECT_EQ(room().detail,
+            "transactions.open_max is reached: 10 are in use, and requests that need more are refused");
+}
+
+TEST(ALimit, ThatComesAndGoesIsToldOfOnceUntilItHasBeenAwayForAMinute) {
+  LimitWatch watch;
+  const auto told = [&](std::size_t used, std::uint64_t now_s) {
+    return watch.look({{"sessions.max", used, 100}}, now_s * 1'000).size();
+  };
+  EXPECT_EQ(told(79, 0), 0u);
+  EXPECT_EQ(told(80, 1), 1u);
+  EXPECT_EQ(told(70, 2), 0u);
+  EXPECT_EQ(told(85, 50), 0u);
+  EXPECT_EQ(told(100, 51), 1u) << "that is worse";
+  EXPECT_EQ(told(70, 52), 0u);
+  EXPECT_EQ(told(70, 111), 0u);
+  EXPECT_EQ(told(80, 112), 1u);
+}
+
+}  // namespace
+}  // namespace vow::dispatch

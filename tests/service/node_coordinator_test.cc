@@ -1,0 +1,149 @@
+// What a coordinator answers to those who commit and roll back, and when.
+#include "tests/service/coordinator_fixture.h"
+
+namespace vow::dispatch {
+namespace {
+
+TEST_F(NodeCoordinatorTest, ACommitIsAnsweredOnceItsDecisionIsDurable) {
+  const txn::Xid xid = begin_with_votes();
+  node.set_disk_works(false);
+  commit(xid);
+  node.turn();
+  EXPECT_TRUE(answers.empty());
+  EXPECT_EQ(outcome(xid), Verdict::pending);
+  node.set_disk_works(true);
+  ASSERT_EQ(answers.size(), 1u);
+  EXPECT_EQ(answers[0], (txn::Answer{Verdict::committed, txn::Reason::none, 2}));
+  EXPECT_EQ(outcome(xid), Verdict::committed);
+}
+
+TEST_F(NodeCoordinatorTest, ACommitThatWaitsIsAnsweredOnceAllBranchesHaveConfirmed) {
+  const auto session = open_session({{"a", 1}, {"b", 1}});
+  const txn::Xid xid = begin_with_votes(session);
+  commit(xid, 10'000);
+  node.turn();
+  EXPECT_TRUE(answers.empty());
+  const Polled polled = poll(session);
+  ASSERT_EQ(polled.commands.size(), 2u);
+  report_done(session, polled.commands[0]);
+  node.turn();
+  EXPECT_TRUE(answers.empty());
+  report_done(session, polled.commands[1]);
+  node.turn();
+  ASSERT_EQ(answers.size(), 1u);
+  EXPECT_EQ(answers[0], (txn::Answer{Verdict::committed, txn::Reason::none, 0}));
+}
+
+TEST_F(NodeCoordinatorTest, PatienceWithBranchesIsBounded) {
+  const txn::Xid xid = begin_with_votes();
+  commit(xid, 1'000);
+  node.pass(900);
+  EXPECT_TRUE(answers.empty());
+  node.pass(300);
+  ASSERT_EQ(answers.size(), 1u);
+  EXPECT_EQ(answers[0], (txn::Answer{Verdict::committed, txn::Reason::none, 2}));
+}
+
+TEST_F(NodeCoordinatorTest, ARollbackThatWaitsIsAnsweredOnceAllBranchesHaveUndone) {
+  const auto session = open_session({{"a", 1}, {"b", 1}});
+  roll_back(begin_with_votes(session), 10'000);
+  const Polled polled = poll(session);
+  ASSERT_EQ(polled.commands.size(), 2u);
+  report_done(session, polled.commands[0]);
+  node.turn();
+  EXPECT_TRUE(answers.empty());
+  report_done(session, polled.commands[1]);
+  node.turn();
+  ASSERT_EQ(answers.size(), 1u);
+  EXPECT_EQ(answers[0], (txn::Answer{Verdict::rolled_back, txn::Reason::asked, 0}));
+}
+
+TEST_F(NodeCoordinatorTest, ARollbackWaitsForItsBranchesNoLongerThanItWasTo) {
+  roll_back(begin_with_votes(), 1'000);
+  node.pass(900);
+  EXPECT_TRUE(answers.empty());
+  node.pass(300);
+  ASSERT_EQ(answers.size(), 1u);
+  EXPECT_EQ(answers[0], (txn::Answer{Verdict::rolled_back, txn::Reason::asked, 2}));
+}
+
+TEST_F(NodeCoordinatorTest, ARollbackOfAResourceThatNobodyServesIsNotKeptForEver) {
+  const txn::Xid unserved = begin_with_votes();
+  roll_back(unserved);
+  const auto voter = open_session();
+  const txn::Xid of_voter = begin_with_votes(voter);
+  roll_back(of_voter);
+  const auto state = [&](const txn::Xid& xid) { return coordinator().show(xid)->state; };
+  for (int s = 0; s < 100; s += 5) {
+    EXPECT_EQ(state(unserved), s < 90 ? "aborting" : "rolled_back") << s;
+    EXPECT_EQ(state(of_voter), "aborting") << "it polls, and may yet do it";
+    (void)poll(voter);
+    node.pass(5'000);
+  }
+  EXPECT_EQ(coordinator().leading()->delivery().undelivered(), 2u);
+  EXPECT_EQ(coordinator().show(unserved)->branches.at(0).standing, "prepared");
+}
+
+TEST_F(NodeCoordinatorTest, AForcedBranchIsOnRecordAndHoldsNothingUp) {
+  const txn::Xid xid = begin_with_votes();
+  commit(xid);
+  node.turn();
+  std::vector<bool> forced;
+  const auto done = [&](Result<void, Problem> result) { forced.push_back(result.ok()); };
+  coordinator().force(xid, *txn::BranchName::from("zz"), true, {"ann", "typing error"}, done);
+  coordinator().force(xid, *txn::BranchName::from("a"), true, {"ann", "database is gone"}, done);
+  coordinator().force(xid, *txn::BranchName::from("b"), false, {"ann", "database is gone"}, done);
+  node.turn();
+  EXPECT_EQ(forced, (std::vector{false, true, true}));
+  node.pass(2'000);
+  EXPECT_EQ(coordinator().machine().decisions().unfinished(), 0u);
+  const auto shown = coordinator().show(xid);
+  ASSERT_EQ(shown->forced.size(), 2u);
+  EXPECT_EQ(shown->forced[0].who, "ann");
+  EXPECT_EQ(shown->branches[0].standing, "forced");
+  EXPECT_EQ(outcome(xid), Verdict::committed);
+}
+
+TEST_F(NodeCoordinatorTest, AForcedBranchOfARollbackHoldsNothingUpEither) {
+  const txn::Xid xid = begin_with_votes();
+  roll_back(xid, 10'000);
+  const auto force = [&](const char* branch) {
+    coordinator().force(xid, *txn::BranchName::from(branch), false, {"ann", "database is gone"},
+                        [](const Result<void, Problem>& result) { EXPECT_TRUE(result.ok()); });
+    node.turn();
+  };
+  force("a");
+  EXPECT_TRUE(answers.empty());
+  EXPECT_EQ(coordinator().leading()->delivery().undelivered(), 1u) << "nobody is told to undo it any more";
+  force("b");
+  ASSERT_EQ(answers.size(), 1u);
+  EXPECT_EQ(answers[0], (txn::Answer{Verdict::rolled_back, txn::Reason::asked, 0}));
+}
+
+// Calls of one transaction that run side by side do not know of each other's work, but their votes are here.
+TEST_F(NodeCoordinatorTest, DeadlocksAreFoundThroughBranchesThatHaveVoted) {
+  const txn::SessionNumber session = open_session();
+  const auto waiting = [&](const txn::Xid& xid, const char* in) {
+    wire::Wait one;
+    one.xid = to_string(xid);
+    one.begun_ms = static_cast<std::int64_t>(xid.begin_ms);
+    one.waits_in = in;
+    return one;
+  };
+  const txn::Xid older = begin();
+  const txn::Xid younger = begin();
+  EXPECT_EQ(vote(older, "a", session), Verdict::taken);
+  const std::vector waits{waiting(older, "b"), waiting(younger, "a")};
+  EXPECT_THAT(coordinator().find_deadlocks(session, waits)->victims, ::testing::IsEmpty());
+  EXPECT_EQ(vote(younger, "b", session), Verdict::taken);
+  node.pass(100);
+  const auto found = coordinator().find_deadlocks(session, waits);
+  ASSERT_EQ(found->victims.size(), 1u);
+  EXPECT_EQ(found->victims[0].xid, to_string(younger));
+  EXPECT_EQ(found->victims[0].gives_way_to, to_string(older));
+  EXPECT_EQ(coordinator().find_deadlocks(txn::SessionNumber(7), waits).error().code,
+            Problem::Code::no_session);
+}
+
+}  // namespace
+}  // namespace vow::dispatch

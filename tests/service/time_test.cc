@@ -1,0 +1,83 @@
+// What becomes of a cell after a machine's clock was years off.
+#include <gtest/gtest.h>
+
+#include "tests/service/single_node.h"
+
+namespace vow::dispatch {
+namespace {
+
+constexpr std::int64_t year_ms = std::int64_t{365} * 24 * 3'600 * 1'000;
+
+class Time : public ::testing::Test {
+ protected:
+  // Commits a transaction, which stamps the log, and returns when it began.
+  std::uint64_t commit_one() {
+    const auto begun = node.coordinator().begin(30);
+    EXPECT_TRUE(begun.ok());
+    const txn::Preparation preparation{*txn::BranchName::from("a"), txn::Nonce(1)};
+    EXPECT_EQ(
+        node.coordinator().vote({begun->xid, preparation, "stock", txn::Ballot::prepared, {}, 0}).verdict,
+        txn::Verdict::taken);
+    node.coordinator().commit({begun->xid, {preparation}, 0},
+                              [this](const txn::Answer& answer) { verdict = answer.verdict; });
+    node.turn();
+    EXPECT_EQ(verdict, txn::Verdict::committed);
+    last = begun->xid;
+    return begun->xid.begin_ms;
+  }
+  std::string clock_check() {
+    for (const Check& check : node.coordinator().checks()) {
+      if (check.name == "clock") return check.ok ? "ok" : check.detail;
+    }
+    return "missing";
+  }
+
+  LoneNode node;
+  txn::Verdict verdict = txn::Verdict::open;
+  txn::Xid last;
+};
+
+TEST_F(Time, ThatWasYearsAheadIsSetBackByTheNextLeader) {
+  node.jump_wall_clock(10 * year_ms);
+  node.until_it_leads();
+  EXPECT_GT(commit_one(), LoneNode::began_ms + 9 * year_ms);
+  const txn::Xid from_the_future = last;
+
+  node.jump_wall_clock(-10 * year_ms);
+  node.restart();
+  node.until_it_leads();
+  EXPECT_LT(commit_one(), LoneNode::began_ms + 3'600'000);
+  const auto outcome = [&](const txn::Xid& xid) {
+    return node.coordinator().outcome(xid, std::nullopt, txn::Asker::watcher).verdict;
+  };
+  EXPECT_EQ(outcome(from_the_future), txn::Verdict::committed) << "what was decided stays decided";
+  node.restart();
+  node.until_it_leads();
+  EXPECT_EQ(outcome(from_the_future), txn::Verdict::committed);
+  EXPECT_EQ(outcome(last), txn::Verdict::committed);
+}
+
+TEST_F(Time, OfAFewMinutesAheadIsKept) {
+  node.jump_wall_clock(600'000);
+  node.until_it_leads();
+  const std::uint64_t before = commit_one();
+  node.jump_wall_clock(-600'000);
+  node.restart();
+  node.until_it_leads();
+  EXPECT_GE(commit_one(), before) << "transactions are ordered by when they began";
+}
+
+// Xids have room until 2109. The year 3183 ends nothing: the node waits for its clock to be mended.
+TEST_F(Time, InWhichNoTransactionCanBeginIsWaitedOut) {
+  node.jump_wall_clock(1'157 * year_ms);
+  node.pass(60'000);
+  EXPECT_FALSE(node.coordinator().is_leading());
+  EXPECT_NE(clock_check().find("after 2108"), std::string::npos) << clock_check();
+  node.jump_wall_clock(-1'157 * year_ms);
+  node.until_it_leads();
+  EXPECT_LT(commit_one(), LoneNode::began_ms + 3'600'000);
+  EXPECT_EQ(clock_check(), "ok");
+}
+
+}  // namespace
+}  // namespace vow::dispatch

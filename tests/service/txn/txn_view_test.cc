@@ -1,0 +1,168 @@
+// What operators and monitoring see of a coordinator.
+#include "tests/service/coordinator_fixture.h"
+
+namespace vow::dispatch {
+namespace {
+
+using ::testing::HasSubstr;
+
+TEST_F(NodeCoordinatorTest, TimesDecisionsUntilTheyAreOnRecord) {
+  node.set_disk_works(false);
+  commit(begin_with_votes());
+  node.turn();
+  node.pass(100);
+  commit(begin_with_votes());
+  node.turn();
+  node.pass(100);
+  node.set_disk_works(true);
+  commit(begin_with_votes());
+  node.turn();
+  const auto all = coordinator().metrics();
+  const auto times = std::find_if(all.begin(), all.end(), [](const Metric& each) {
+    return each.name == "vow_decision_duration_seconds";
+  });
+  ASSERT_NE(times, all.end());
+  EXPECT_DOUBLE_EQ(times->value, 0.3);
+  const auto within = [&](double seconds) {
+    for (const auto& [bound, count] : times->buckets)
+      if (bound == seconds) return count;
+    return ~std::uint64_t{0};
+  };
+  EXPECT_EQ(within(0.001), 1u);
+  EXPECT_EQ(within(0.1), 2u);
+  EXPECT_EQ(within(0.25), 3u);
+  EXPECT_EQ(within(std::numeric_limits<double>::infinity()), 3u);
+}
+
+TEST_F(NodeCoordinatorTest, TellsMonitoringWhichCheckFails) {
+  const auto ok = [&](const std::string& check) {
+    for (const Metric& each : coordinator().metrics())
+      if (each.name == "vow_check_ok" && each.labels.at("check") == check) return each.value;
+    return -1.0;
+  };
+  EXPECT_EQ(ok("clock"), 1);
+  EXPECT_EQ(ok("serving"), 1);
+  node.jump_wall_clock(60'000);
+  node.pass(50);
+  EXPECT_EQ(ok("clock"), 0);
+  EXPECT_EQ(ok("serving"), 1);
+}
+
+TEST_F(NodeCoordinatorTest, MeasuresTheResourcesWithTheLargestBacklogsIfThereAreVeryMany) {
+  std::vector<Served> serves;
+  for (int i = 0; i < 1'100; ++i) serves.push_back({"r" + std::to_string(i), 1});
+  const auto session = open_session(std::move(serves));
+  commit(begin_with_votes(session));
+  node.turn();
+  double resources = 0;
+  std::map<std::string, double> backlogs;
+  for (const Metric& each : coordinator().metrics()) {
+    if (each.name == "vow_resource_backlog") backlogs[each.labels.at("resource")] = each.value;
+    if (each.name == "vow_resources") resources = each.value;
+  }
+  EXPECT_EQ(resources, 1'102);
+  EXPECT_EQ(backlogs.size(), 1'000u);
+  EXPECT_EQ(backlogs["a"], 1);
+  EXPECT_EQ(backlogs["b"], 1);
+}
+
+TEST_F(NodeCoordinatorTest, IsNotReadyWhileItsDiskIsFull) {
+  const auto disk = [&] { return coordinator().checks().at(0); };
+  EXPECT_TRUE(disk().ok);
+  node.node().disk_event(node::LogRefused{"full"});
+  node.turn();
+  EXPECT_EQ(disk().name, "disk");
+  EXPECT_FALSE(disk().ok);
+  EXPECT_NE(disk().detail.find("full"), std::string::npos);
+}
+
+TEST_F(NodeCoordinatorTest, SaysForHowLongItsDiskHangs) {
+  std::vector<Check> told;
+  coordinator().on_disk_changed([&](const Check& disk) { told.push_back(disk); });
+  const auto disk = [&] { return coordinator().checks().at(0); };
+  node.pass(10'000);
+  node.set_disk_works(false);
+  commit(begin_with_votes());
+  node.turn();
+  node.pass(1'000);
+  EXPECT_TRUE(disk().ok) << "a slow disk may take so long";
+  node.pass(2'000);
+  EXPECT_FALSE(disk().ok);
+  EXPECT_THAT(disk().detail, HasSubstr("waited for 3.0 s"));
+  EXPECT_TRUE(coordinator().is_leading()) << "there is nobody else";
+  ASSERT_EQ(told.size(), 1u);
+  EXPECT_THAT(told[0].detail, HasSubstr("waited for 2.0 s"));
+
+  node.set_disk_works(true);
+  EXPECT_EQ(answers.size(), 1u);
+  EXPECT_TRUE(disk().ok);
+  node.pass(100);
+  ASSERT_EQ(told.size(), 2u);
+  EXPECT_TRUE(told[1].ok);
+}
+
+TEST_F(NodeCoordinatorTest, ShowsWhatATransactionWaitsFor) {
+  const txn::Xid xid = begin_with_votes();
+  EXPECT_EQ(coordinator().show(xid)->state, "open");
+  commit(xid);
+  node.turn();
+  const auto shown = coordinator().show(xid);
+  ASSERT_TRUE(shown.has_value());
+  EXPECT_EQ(shown->state, "committing");
+  EXPECT_EQ(shown->waiting_for, "branch a of a to commit: no process that serves a is connected");
+  EXPECT_EQ(coordinator().list({.state = "committing", .resource = "", .limit = 10}).size(), 1u);
+  EXPECT_TRUE(coordinator().list({.state = "open", .resource = "", .limit = 10}).empty());
+  EXPECT_EQ(coordinator().list({.state = "", .resource = "a", .limit = 10}).size(), 1u);
+  EXPECT_TRUE(coordinator().list({.state = "", .resource = "c", .limit = 10}).empty());
+}
+
+TEST_F(NodeCoordinatorTest, ShowsSessionsByTheNumbersThatTheyCallWith) {
+  const txn::SessionNumber session = open_session({{"a", 3}});
+  ASSERT_EQ(coordinator().sessions().size(), 1u);
+  const SessionShown shown = coordinator().sessions().at(0);
+  EXPECT_EQ(shown.session, static_cast<std::int64_t>(session.value()));
+  ASSERT_EQ(shown.serves.size(), 1u);
+  EXPECT_EQ(shown.serves[0].resource, "a");
+  EXPECT_EQ(shown.serves[0].weight, 3);
+}
+
+TEST_F(NodeCoordinatorTest, SaysWhyATransactionWasRolledBack) {
+  const txn::Xid xid = begin();
+  EXPECT_EQ(vote(xid, "a", {}, txn::Ballot::refused), Verdict::rolled_back);
+  node.pass(40'000);
+  const auto shown = coordinator().show(xid);
+  ASSERT_TRUE(shown.has_value());
+  EXPECT_EQ(shown->state, "rolled_back");
+  EXPECT_EQ(shown->reason, "vote_refused");
+}
+
+TEST_F(NodeCoordinatorTest, AMemberThatCannotBePromotedYetIsNamed) {
+  constexpr NodeId newcomer(92);
+  node.set_absent(newcomer);
+  std::vector<Result<void, Problem>> told;
+  const auto done = [&](const Result<void, Problem>& result) { told.push_back(result); };
+  coordinator().add_member(newcomer, {}, done);
+  node.turn();
+  coordinator().promote_member(newcomer, done);
+  node.turn();
+  ASSERT_EQ(told.size(), 2u);
+  EXPECT_TRUE(told[0].ok());
+  ASSERT_FALSE(told[1].ok());
+  EXPECT_EQ(told[1].error().what, "node 92 has not caught up yet; `vow cluster status` shows how far it is");
+}
+
+TEST_F(NodeCoordinatorTest, TellsEveryoneWhereItsNodeIs) {
+  EXPECT_EQ(coordinator().leader().client, "client:1");
+}
+
+TEST_F(NodeCoordinatorTest, IsReadyWhenEveryCheckIs) {
+  for (const Check& check : coordinator().checks())
+    EXPECT_TRUE(check.ok) << check.name << ": " << check.detail;
+  node.restart();
+  bool all = true;
+  for (const Check& check : coordinator().checks()) all = all && check.ok;
+  EXPECT_FALSE(all);
+}
+
+}  // namespace
+}  // namespace vow::dispatch

@@ -1,0 +1,100 @@
+#include "tests/sim/coordinator/lock_checker.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "tests/sim/violation.h"
+
+namespace vow::sim::cell {
+namespace {
+
+std::string named(const locks::Request& request) {
+  return fmt::format("request {} of lease {}", request.number, request.lease.value());
+}
+
+}  // namespace
+
+void LockChecker::applying(storage::LogPosition at, std::string_view command) {
+  term_ = std::max(term_, at.term);
+  // The first replica applies all commands of an entry within one event.
+  if (at.index > applied_) applied_in_event_ = world_.clock.executed();
+  applied_ = std::max(applied_, at.index);
+  if (at.index < applied_ || applied_in_event_ != world_.clock.executed()) return;
+  const auto decoded = machine::decode(command);
+  const auto* const record = std::get_if<locks::Record>(&*decoded);
+  if (record == nullptr) return;
+
+  const bool is_done = replica_.apply(*record, at.term).kind == locks::Effect::Kind::done;
+  if (const auto* const release = std::get_if<locks::Release>(record)) seen_.insert(release->request);
+  if (const auto* const acquire = std::get_if<locks::Acquire>(record)) {
+    if (!seen_.insert(acquire->request).second && is_done)
+      throw Violation("a request for a lock takes effect once", named(acquire->request) + " came back");
+    if (is_done) locks_[acquire->name].queue.push_back({*acquire});
+  }
+  for (auto& [name, lock] : locks_) check(name, lock);
+  check_beliefs();
+}
+
+void LockChecker::check(const std::string& name, Lock& lock) {
+  std::erase_if(lock.queue, [&](const locks::Entry& each) {
+    if (replica_.find(each.request) != nullptr) return false;
+    if (each.is_held_by_transaction()) check_released(*each.transaction);
+    return true;
+  });
+  bool all_share = true;
+  for (locks::Entry& each : lock.queue) {
+    const bool is_first = &each == &lock.queue.front();
+    all_share = all_share && each.shared;
+    const std::uint64_t token = replica_.find(each.request)->token;
+    if ((token != 0) != (is_first || all_share))
+      throw Violation("a lock is held by the first in its queue, and by those who share it with the first",
+                      fmt::format("{} {} {}", named(each.request), token != 0 ? "holds" : "waits for", name));
+    if (std::exchange(each.token, token) == token) continue;
+    world_.happened(is_first ? Rare::lock_granted : Rare::lock_shared);
+    if (each.shared ? token < lock.last_token : token <= lock.last_token)
+      throw Violation("tokens only rise", fmt::format("{} went from {} to {}", name, lock.last_token, token));
+    lock.last_token = token;
+  }
+}
+
+void LockChecker::check_released(const txn::Xid& xid) {
+  world_.happened(Rare::lock_released_with_transaction);
+  if (outcomes_.decision(xid) != nullptr) return outcomes_.told_all_done(NodeId(), xid);
+  outcomes_.said_rolled_back("the release of its lock", xid, std::nullopt);
+}
+
+void LockChecker::check_beliefs() const {
+  if (world_.options.suffers(Chaos::clock_jump)) return;
+  for (const auto& believed : processes_) {
+    for (const locks::Request& each : believed()) {
+      const locks::Entry* const entry = replica_.find(each);
+      if (entry == nullptr || !entry->is_held())
+        throw Violation("a process that believes to hold a lock does", named(each) + " does not");
+    }
+  }
+}
+
+void LockChecker::check_renewal(Term when_sent, Term answered_in) {
+  if (answered_in >= when_sent) return;
+  throw Violation(
+      "a leader that is replaced renews no lease",
+      fmt::format("the leader of term {} did in term {}", answered_in.value(), when_sent.value()));
+}
+
+std::uint64_t LockChecker::read(const std::string& name, std::uint64_t token) {
+  Lock& lock = locks_[name];
+  lock.fence = std::max(lock.fence, token);
+  return lock.counter;
+}
+
+void LockChecker::write(const std::string& name, std::uint64_t token, std::uint64_t value) {
+  Lock& lock = locks_[name];
+  if (token < lock.fence) return world_.happened(Rare::lock_write_fenced_off);
+  if (value != ++lock.counter)
+    throw Violation(
+        "no write is committed after one under a newer token",
+        fmt::format("{} wrote {} under token {}, where {} was next", name, value, token, lock.counter));
+}
+
+}  // namespace vow::sim::cell

@@ -1,0 +1,61 @@
+// A process that takes named locks, and keeps its lease as the SDK does. In each round it takes one lock or two, reads what
+// they protect, and writes a while later without asking whether it still holds them. Now and then it also asks for a lock
+// for somebody's transaction, and plays the operator who revokes one.
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tests/sim/coordinator/initiator.h"
+#include "tests/sim/coordinator/lock_checker.h"
+
+namespace vow::sim::cell {
+
+class Locker final : public Client {
+ public:
+  Locker(const Surroundings& around, NodeId id, std::string name, const Habits& habits, LockChecker& checker,
+         const Business& business, Random random);
+
+  // The last phase: it gives up no wait, and is through after two more rounds.
+  void finish() { rounds_left_ = 2; }
+  [[nodiscard]] bool is_through() const { return rounds_left_ == 0; }
+
+ private:
+  struct Held {
+    wire::AcquireLock request;
+    std::uint64_t token = 0;
+    std::uint64_t read = 0;
+  };
+
+  void started() override { begin_round(); }
+  void crashed() override;
+
+  // `done` gets none unless a leader has carried out the call.
+  template <class Asked, class Answer>
+  void send(void (dispatch::NodeCoordinator::*call)(const Asked&, dispatch::Done<Answer>), Asked request,
+            auto done);
+  [[nodiscard]] std::uint64_t now_ms() const { return own_clock_.now().monotonic_ms; }
+  [[nodiscard]] bool has(std::int64_t lease) const { return lease == lease_ && now_ms() < until_ms_; }
+  void open_lease();
+  void renew(std::int64_t lease);
+  [[nodiscard]] wire::AcquireLock draw_request();
+  void begin_round();
+  void meddle();
+  void acquire(const wire::AcquireLock& request);
+  void end_round();
+  void release(const wire::AcquireLock& request);
+
+  LockChecker& locks_;
+  const Business& business_;
+  MachineClock own_clock_;  // too slow or too fast, but within what leases allow for
+  std::optional<std::uint32_t> rounds_left_;
+  std::int32_t ttl_ms_ = 0;
+  std::int64_t lease_ = 0;
+  std::uint64_t until_ms_ = 0;
+  std::int64_t last_number_ = 0;
+  std::set<std::int64_t> revoked_;
+  std::vector<Held> held_;
+};
+
+}  // namespace vow::sim::cell

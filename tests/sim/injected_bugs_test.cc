@@ -1,0 +1,93 @@
+// The test of the tests: with each planted bug switched on, some checker fires within a few hundred seeds;
+// with none, none does.
+#include <algorithm>
+#include <map>
+#include <ostream>
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "coordinator/common/base/bug_injection.h"
+#include "tests/sim/bug_catalog.h"
+#include "tests/sim/runner.h"
+
+namespace vow::sim {
+
+void PrintTo(const Plant& plant, std::ostream* out) { *out << plant.name; }
+
+namespace {
+
+constexpr std::uint64_t seeds_max = 400;
+constexpr RunnerOptions runner{.processes = 2};
+
+std::vector<Job> seeds(std::uint64_t first, std::uint64_t count, std::optional<Kind> world) {
+  Restrictions restrictions;
+  restrictions.kind = world;
+  std::vector<Job> jobs;
+  for (std::uint64_t i = 0; i < count; ++i) jobs.push_back({first + i, restrictions});
+  return jobs;
+}
+
+// Those that runs of whole cells must catch.
+std::vector<Plant> plants_here() {
+  std::vector<Plant> here(plants().begin(), plants().end());
+  std::erase_if(here, [](const Plant& plant) { return plant.catcher == Plant::Catcher::others; });
+  return here;
+}
+
+// For bugs that few seeds show: which of the seeds caught it last. The search begins there and goes through all the
+// others too, so a number that is out of date only costs time; the test then prints a better one.
+std::uint64_t search_begins_at(std::string_view plant) {
+  static const std::map<std::string_view, std::uint64_t> caught_by{
+      {"change_before_own_entry", 23},
+      {"checksum_ignored", 54},
+      {"drops_marks_early", 64},
+      {"ended_sessions_go_on", 17},
+      {"failed_fsync_retried", 96},
+      {"joint_step_skipped", 38},
+      {"lease_renewed_without_majority", 18},
+      {"lock_of_transaction_ends_with_lease", 18},
+      {"lock_revoked_at_once", 18},
+      {"missing_commits_ignored", 39},
+      {"previous_entry_not_compared", 39},
+      {"rolls_back_on_overloaded", 86},
+      {"truncation_forgets_writes", 30},
+  };
+  return caught_by.contains(plant) ? caught_by.at(plant) : 0;
+}
+
+class Planted : public ::testing::TestWithParam<Plant> {
+ protected:
+  ~Planted() override { plant::active = nullptr; }
+};
+
+TEST_P(Planted, IsCaught) {
+  plant::active = GetParam().name;
+  std::uint64_t tried = 0;
+  bool caught = false;
+  constexpr std::uint64_t first = 1'000'000;
+  std::vector<Job> jobs = seeds(first, seeds_max, GetParam().world());
+  std::rotate(jobs.begin(), jobs.begin() + static_cast<std::ptrdiff_t>(search_begins_at(GetParam().name)),
+              jobs.end());
+  run_jobs(jobs, runner, [&](const RunResult& result, const Restrictions&) {
+    ++tried;
+    caught = caught || result.failed;
+    if (caught && tried > 15)
+      fmt::print("caught late; search_begins_at() should say {}\n", result.seed - first);
+    return !caught;
+  });
+  EXPECT_TRUE(caught) << "not within " << tried << " seeds: " << GetParam().words;
+}
+
+INSTANTIATE_TEST_SUITE_P(Plants, Planted, ::testing::ValuesIn(plants_here()),
+                         [](const auto& each) { return std::string(each.param.name); });
+
+TEST(PlantedNone, WithoutABugSwitchedOnNothingIsCaught) {
+  run_jobs(seeds(2'000'000, 60, std::nullopt), runner, [&](const RunResult& result, const Restrictions&) {
+    EXPECT_FALSE(result.failed) << "seed " << result.seed << ": " << result.check << ": " << result.what;
+    return true;
+  });
+}
+
+}  // namespace
+}  // namespace vow::sim
