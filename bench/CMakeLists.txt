@@ -6,11 +6,11 @@ add_library(vow_bench_calls STATIC calls.cc)
 target_link_libraries(vow_bench_calls PUBLIC vow_rpc_client)
 
 add_executable(bench_trivial_call trivial_call.cc bare_echo.cc)
-target_link_libraries(bench_trivial_call PRIVATE vow_rpc vow_bench_calls event_pthreads)
+target_link_libraries(bench_trivial_call PRIVATE vow_thrift_api vow_bench_calls event_pthreads)
 
 # Cells of real nodes, and what calls them.
 add_library(vow_bench_cells STATIC commit_load.cc)
-target_link_libraries(vow_bench_cells PUBLIC vow_cell_in_process vow_bench_calls)
+target_link_libraries(vow_bench_cells PUBLIC vow_in_process_cluster vow_bench_calls)
 
 add_executable(bench_decide decide.cc)
 target_link_libraries(bench_decide PRIVATE vow_bench_cells)
@@ -44,7 +44,7 @@ target_link_libraries(bench_delivery PRIVATE vow_delivery)
 # Many clients on few rows.
 foreach(name rows deadlocks)
   add_executable(bench_${name} ${name}.cc)
-  target_link_libraries(bench_${name} PRIVATE vow_cell_in_process vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite
+  target_link_libraries(bench_${name} PRIVATE vow_in_process_cluster vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite
     vow_postgres_server vow_mysql_server)
 endforeach()
 

@@ -17,19 +17,19 @@ namespace vow::bench {
 
 namespace {
 
-network::Socket connect_to(std::uint16_t port) {
-  network::Socket socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+net::Socket connect_to(std::uint16_t port) {
+  net::Socket socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in to{};
   to.sin_family = AF_INET;
   to.sin_port = htons(port);
   to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   VOW_CHECK(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0,
             "cannot connect to port {}", port);
-  network::set_connection_options(socket);
+  net::set_connection_options(socket);
   return socket;
 }
 
-bufferevent* make_bufferevent(event_base* base, network::Socket socket, bufferevent_data_cb readable,
+bufferevent* make_bufferevent(event_base* base, net::Socket socket, bufferevent_data_cb readable,
                               void* self) {
   const int descriptor = ::dup(socket.get());
   evutil_make_socket_nonblocking(descriptor);
@@ -86,7 +86,7 @@ void EchoThread::post(std::function<void(event_base*)> task) {
 }
 
 EchoServer::EchoServer(std::size_t threads) {
-  auto listening = network::listen_at("127.0.0.1", 0);
+  auto listening = net::listen_at("127.0.0.1", 0);
   VOW_CHECK(listening.ok(), "{}", listening.error());
   listener_ = std::move(*listening);
   for (std::size_t i = 0; i < threads; ++i) threads_.push_back(std::make_unique<EchoThread>());
@@ -94,9 +94,9 @@ EchoServer::EchoServer(std::size_t threads) {
   accepting_ = std::thread([this] {
     for (std::size_t next = 0;; ++next) {
       const auto accepted =
-          std::make_shared<network::Socket>(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
+          std::make_shared<net::Socket>(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
       if (!accepted->is_open()) return;
-      network::set_connection_options(*accepted);
+      net::set_connection_options(*accepted);
       threads_[next % threads_.size()]->post(
           [accepted](event_base* base) { make_bufferevent(base, std::move(*accepted), echo, nullptr); });
     }
@@ -108,10 +108,10 @@ EchoServer::~EchoServer() {
   accepting_.join();
 }
 
-std::uint16_t EchoServer::port() const { return network::port_of(listener_); }
+std::uint16_t EchoServer::port() const { return net::port_of(listener_); }
 
 EchoPipeline::EchoPipeline(std::uint16_t port, std::string frame) : frame_(std::move(frame)) {
-  const auto socket = std::make_shared<network::Socket>(connect_to(port));
+  const auto socket = std::make_shared<net::Socket>(connect_to(port));
   thread_.post([this, socket](event_base* base) {
     events_ = make_bufferevent(base, std::move(*socket), readable, this);
   });

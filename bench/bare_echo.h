@@ -40,7 +40,7 @@ class EchoServer {
   [[nodiscard]] std::uint16_t port() const;
 
  private:
-  network::Socket listener_;
+  net::Socket listener_;
   std::vector<std::unique_ptr<EchoThread>> threads_;
   std::thread accepting_;
 };
@@ -72,7 +72,7 @@ class EchoClient {
 
  private:
   const std::string frame_;
-  network::Socket socket_;
+  net::Socket socket_;
 };
 
 }  // namespace vow::bench

@@ -10,7 +10,7 @@
 #include "bench/options.h"
 #include "tests/service/delivery/test_util.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using Clock = std::chrono::steady_clock;
@@ -127,15 +127,15 @@ void failing(std::uint32_t count) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services
 
 int main(int count, char** arguments) {
   const vow::bench::Flags flags(count, arguments, {{"seconds", "0"}});
-  const double few = vow::dispatch::busy(10, 0);
-  const double many = vow::dispatch::busy(1'000, 0);
-  const double beside_millions = vow::dispatch::busy(10, 3'000'000);
-  const double bytes = vow::dispatch::absent(4'000'000);
-  vow::dispatch::failing(100'000);
+  const double few = vow::services::busy(10, 0);
+  const double many = vow::services::busy(1'000, 0);
+  const double beside_millions = vow::services::busy(10, 3'000'000);
+  const double bytes = vow::services::absent(4'000'000);
+  vow::services::failing(100'000);
   const std::string line = fmt::format(
       "{{\"bench\":\"delivery\",\"ns_10_sessions\":{:.0f},\"ns_1000_sessions\":{:.0f},\"ns_beside_3m\":{:.0f}"
       ","

@@ -130,8 +130,8 @@ class Sagas {
  private:
   std::size_t running() {
     std::size_t count = 0;
-    cell_.on_loop([&](dispatch::Coordinator& at) {
-      count = dynamic_cast<dispatch::NodeCoordinator&>(at).machine().sagas().size();
+    cell_.on_loop([&](services::Coordinator& at) {
+      count = dynamic_cast<services::NodeCoordinator&>(at).machine().sagas().size();
     });
     return count;
   }

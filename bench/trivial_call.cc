@@ -21,9 +21,9 @@
 #include "bench/calls.h"
 #include "bench/measure.h"
 #include "bench/options.h"
+#include "coordinator/api/thrift/handler.h"
 #include "coordinator/common/net/server.h"
 #include "coordinator/common/rpc/blocking_channel.h"
-#include "coordinator/api/thrift/handler.h"
 #include "tests/support/scripted_coordinator.h"
 
 namespace vow::bench {
@@ -100,9 +100,9 @@ std::string ping_frame() {
 void run(const Options& options) {
   testing::ScriptedCoordinator coordinator;
   testing::ThreadLoop loop(coordinator);
-  const network::ServerOptions server_options;
-  network::Server server(
-      server_options, std::make_shared<rpc::Handler>(rpc::HandlerOptions{}, loop, server_options.io_threads));
+  const net::ServerOptions server_options;
+  net::Server server(server_options,
+                     std::make_shared<rpc::Handler>(rpc::HandlerOptions{}, loop, server_options.io_threads));
   loop.start();
   const auto port = server.start();
   if (!port) stop(port.error());

@@ -1,5 +1,5 @@
 # One target per folder. `vow_library(raft SOURCES a.cc DEPENDS base storage)` makes the library vow_raft for the
-# product and, for simulators, vow_raft_planted: the same sources with planted bugs compiled in (all of them off). With
+# product and, for simulators, vow_raft_injected: the same sources with planted bugs compiled in (all of them off). With
 # SIMULATES it is a part of a simulator itself, and there is only the second one.
 include_guard()
 
@@ -33,7 +33,7 @@ endif()
 set(VOW_SANITIZED OFF)
 if(VOW_SANITIZE_ADDRESS OR VOW_SANITIZE_THREAD)
   set(VOW_SANITIZED ON)
-  add_compile_definitions(VOW_PLANTS)
+  add_compile_definitions(VOW_BUG_INJECTION)
 endif()
 
 if(VOW_SANITIZE_ADDRESS)
@@ -68,16 +68,16 @@ function(vow_library name)
     vow_add_library(${name} "")
   endif()
   if(VOW_SANITIZED)
-    add_library(vow_${name}_planted ALIAS vow_${name})
+    add_library(vow_${name}_injected ALIAS vow_${name})
     vow_compile_in_large_units(vow_${name})
     return()
   endif()
-  vow_add_library(${name} _planted)
-  target_compile_definitions(vow_${name}_planted PUBLIC VOW_PLANTS)
-  vow_compile_in_large_units(vow_${name}_planted)
+  vow_add_library(${name} _injected)
+  target_compile_definitions(vow_${name}_injected PUBLIC VOW_BUG_INJECTION)
+  vow_compile_in_large_units(vow_${name}_injected)
   # Built only where a simulator needs it. Tools that read the compile commands should see each file once, as the
   # product has it.
-  set_target_properties(vow_${name}_planted PROPERTIES EXPORT_COMPILE_COMMANDS ${ARG_SIMULATES} EXCLUDE_FROM_ALL ON)
+  set_target_properties(vow_${name}_injected PROPERTIES EXPORT_COMPILE_COMMANDS ${ARG_SIMULATES} EXCLUDE_FROM_ALL ON)
 endfunction()
 
 # One variant of a library, by the arguments of vow_library.

@@ -1,5 +1,5 @@
 # Makes a C++ source of texts:
-#   cmake -DFROM=openapi.json -DTO=openapi.cc -DHEADER=coordinator/api/calls/openapi.h -DNAMESPACE=vow::calls -DNAME=openapi -P embed.cmake
+#   cmake -DFROM=openapi.json -DTO=openapi.cc -DHEADER=coordinator/api/calls/openapi.h -DNAMESPACE=vow::api -DNAME=openapi -P embed.cmake
 # Without NAME, FROM is a list, and the function files() has each text under the name of its file.
 foreach(path ${FROM})
   file(READ ${path} text)

@@ -45,7 +45,7 @@ bool fill_fields(wire::{name}& of, auto fill) {{\n  return true{fills};\n}}
 
 
 def fields_h(interface):
-    text = HEAD + '#include "coordinator/api/calls/contract.h"\n\nnamespace vow::calls {\n'
+    text = HEAD + '#include "coordinator/api/calls/contract.h"\n\nnamespace vow::api {\n'
     for name in interface.enums:
         text += f"inline auto& words_of(wire::{name}::type) {{ return wire::_{name}_VALUES_TO_NAMES; }}\n"
     for name, fields in interface.structs.items():

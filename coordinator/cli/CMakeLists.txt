@@ -11,7 +11,7 @@ vow_library(cli
     inspect/database_url.cc format/tx.cc format/saga.cc errors/catalog.cc errors/catalog_coordinator.cc errors/catalog_branches.cc
     errors/catalog_databases.cc json.cc commands/lock_run.cc did_you_mean.cc inspect/outcome_query.cc inspect/participant_database.cc commands/history_query.cc commands/perf_probe.cc
     commands/perf_report.cc errors/docs_generator.cc format/table.cc
-  DEPENDS calls dispatch_words history rpc_client txn
+  DEPENDS calls service_types history rpc_client txn
   LINKS CLI11::CLI11 Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
 vow_compile_in_large_units(vow_cli)

@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/base/result.h"
 #include "coordinator/cli/error.h"
 #include "coordinator/cli/json.h"
+#include "coordinator/common/base/endpoint.h"
+#include "coordinator/common/base/result.h"
 
 namespace vow::cli {
 

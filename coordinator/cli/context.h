@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "coordinator/cli/api_client.h"
-#include "coordinator/cli/error.h"
 #include "coordinator/cli/config/config.h"
+#include "coordinator/cli/error.h"
 
 namespace vow::cli {
 

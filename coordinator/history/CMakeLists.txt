@@ -1,4 +1,4 @@
 vow_library(history
   SOURCES entries.cc files.cc history_store.cc search.cc
-  DEPENDS dispatch machine storage
+  DEPENDS service machine storage
   LINKS vow_thrift_client)

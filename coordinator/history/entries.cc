@@ -9,16 +9,16 @@
 namespace vow::history {
 namespace {
 
-using dispatch::RecentSagas;
-using dispatch::RecentTransactions;
+using services::RecentSagas;
+using services::RecentTransactions;
 
 std::optional<Shown> shown_of_command(const Entry& entry) {
   const auto command = machine::decode(entry.bytes);
   if (!command) return std::nullopt;
-  if (const auto* decide = std::get_if<txn::Decide>(&*command)) return dispatch::shown(*decide, {});
+  if (const auto* decide = std::get_if<txn::Decide>(&*command)) return services::shown(*decide, {});
   if (const auto* with = std::get_if<machine::DecideWith>(&*command))
-    return dispatch::shown(with->decide, with->name);
-  if (const auto* force = std::get_if<txn::Force>(&*command)) return dispatch::shown(*force);
+    return services::shown(with->decide, with->name);
+  if (const auto* force = std::get_if<txn::Force>(&*command)) return services::shown(*force);
   return std::nullopt;
 }
 
@@ -38,14 +38,14 @@ std::optional<Shown> shown_of_rollback(const Entry& entry) {
     branch.standing = static_cast<txn::OpenBranch::Standing>(in.u8());
   }
   if (!ok || !in.at_end()) return std::nullopt;
-  return dispatch::shown(ended);
+  return services::shown(ended);
 }
 
 std::optional<Shown> shown_of_saga(const Entry& entry) {
   ByteReader in(entry.bytes);
   auto running = machine::get_running(in);
   if (!running || !in.at_end()) return std::nullopt;
-  return dispatch::shown(RecentSagas::Ended{*std::move(running), entry.at_ms});
+  return services::shown(RecentSagas::Ended{*std::move(running), entry.at_ms});
 }
 
 std::optional<Shown> shown_of_attempt(const Entry& entry) {

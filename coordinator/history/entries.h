@@ -34,8 +34,8 @@ struct Entry {
 void append(std::string& entries, const Entry& entry);
 [[nodiscard]] std::vector<Entry> entries_in(std::string_view entries);
 
-[[nodiscard]] std::string bytes_of(const dispatch::RecentTransactions::Ended& rollback);
-[[nodiscard]] std::string bytes_of(const dispatch::RecentSagas::Ended& saga);
+[[nodiscard]] std::string bytes_of(const services::RecentTransactions::Ended& rollback);
+[[nodiscard]] std::string bytes_of(const services::RecentSagas::Ended& saga);
 [[nodiscard]] std::string bytes_of(const sagas::SagaId& saga, const std::string& name,
                                    const wire::AttemptShown& attempt);
 

@@ -52,7 +52,7 @@ struct Waiting {
 
 struct Question {
   wire::SearchHistory about;
-  dispatch::HistoryDone done;
+  services::HistoryDone done;
 };
 // More are refused: each may take a while.
 constexpr std::size_t questions_max = 8;
@@ -61,7 +61,7 @@ constexpr std::size_t questions_max = 8;
 
 class Keeper::Worker {
  public:
-  Worker(Options options, std::unique_ptr<storage::Disk> disk, dispatch::Loop& loop)
+  Worker(Options options, std::unique_ptr<storage::Disk> disk, services::Loop& loop)
       : options_(std::move(options)), disk_(std::move(disk)), loop_(loop) {
     commits_ = open("commits", options_.bytes_max / 2);
     others_ = open("others", options_.bytes_max / 2);
@@ -112,7 +112,7 @@ class Keeper::Worker {
         return;
       }
     }
-    question.done(Failure{dispatch::Problem{dispatch::Problem::Code::overloaded,
+    question.done(Failure{services::Problem{services::Problem::Code::overloaded,
                                             "others search the history of this node already: try again later",
                                             {}}});
   }
@@ -249,9 +249,9 @@ class Keeper::Worker {
     tell(question.done, std::move(found));
   }
 
-  void tell(const dispatch::HistoryDone& done, wire::History found) {
+  void tell(const services::HistoryDone& done, wire::History found) {
     const auto all = std::make_shared<wire::History>(std::move(found));
-    while (!loop_.post([done, all](dispatch::Coordinator&) { done(std::move(*all)); })) {
+    while (!loop_.post([done, all](services::Coordinator&) { done(std::move(*all)); })) {
       {
         const std::lock_guard lock(mutex_);
         if (stopping_) return;
@@ -262,7 +262,7 @@ class Keeper::Worker {
 
   const Options options_;
   const std::unique_ptr<storage::Disk> disk_;
-  dispatch::Loop& loop_;
+  services::Loop& loop_;
   // What was kept before this process began: the log tells it again.
   Index commits_kept_;
   Index others_kept_;
@@ -283,7 +283,7 @@ class Keeper::Worker {
   std::thread thread_;
 };
 
-Keeper::Keeper(Options options, std::unique_ptr<storage::Disk> disk, dispatch::Loop& loop)
+Keeper::Keeper(Options options, std::unique_ptr<storage::Disk> disk, services::Loop& loop)
     : worker_(std::make_unique<Worker>(std::move(options), std::move(disk), loop)) {}
 Keeper::~Keeper() = default;
 
@@ -303,13 +303,13 @@ void Keeper::applied(Index entry, std::uint64_t at_ms, const machine::Command& c
   }
 }
 
-void Keeper::ended(Index entry, const dispatch::RecentSagas::Ended& saga) {
+void Keeper::ended(Index entry, const services::RecentSagas::Ended& saga) {
   worker_->happened(entry, {Kind::saga, saga.at_ms, bytes_of(saga)});
 }
 
 void Keeper::skipped_to(Index entry, std::uint64_t at_ms) { worker_->skipped_to(entry, at_ms); }
 
-void Keeper::rolled_back(const dispatch::RecentTransactions::Ended& transaction) {
+void Keeper::rolled_back(const services::RecentTransactions::Ended& transaction) {
   worker_->known({Kind::rollback, transaction.at_ms, bytes_of(transaction)});
 }
 
@@ -318,7 +318,7 @@ void Keeper::attempted(const sagas::SagaId& saga, const std::string& name,
   worker_->known({Kind::attempt, static_cast<std::uint64_t>(attempt.at_ms), bytes_of(saga, name, attempt)});
 }
 
-void Keeper::search(const wire::SearchHistory& about, dispatch::HistoryDone done) {
+void Keeper::search(const wire::SearchHistory& about, services::HistoryDone done) {
   worker_->ask({about, std::move(done)});
 }
 

@@ -17,7 +17,7 @@
 
 namespace vow::history {
 
-class Keeper final : public dispatch::History {
+class Keeper final : public services::History {
  public:
   struct Options {
     std::uint64_t bytes_max = 1u << 30;  // commits may take half of it
@@ -28,18 +28,18 @@ class Keeper final : public dispatch::History {
     std::function<void(const std::string&)> warn = [](const std::string&) {};
   };
   // Answers on `loop`. `disk` and `loop` must outlive it.
-  Keeper(Options options, std::unique_ptr<storage::Disk> disk, dispatch::Loop& loop);
+  Keeper(Options options, std::unique_ptr<storage::Disk> disk, services::Loop& loop);
   // Writes what it has been told.
   ~Keeper() override;
 
   void applied(Index entry, std::uint64_t at_ms, const machine::Command& command,
                std::string_view bytes) override;
-  void ended(Index entry, const dispatch::RecentSagas::Ended& saga) override;
+  void ended(Index entry, const services::RecentSagas::Ended& saga) override;
   void skipped_to(Index entry, std::uint64_t at_ms) override;
-  void rolled_back(const dispatch::RecentTransactions::Ended& transaction) override;
+  void rolled_back(const services::RecentTransactions::Ended& transaction) override;
   void attempted(const sagas::SagaId& saga, const std::string& name,
                  const wire::AttemptShown& attempt) override;
-  void search(const wire::SearchHistory& about, dispatch::HistoryDone done) override;
+  void search(const wire::SearchHistory& about, services::HistoryDone done) override;
 
  private:
   class Worker;

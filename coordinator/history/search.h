@@ -9,8 +9,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "coordinator/history/entries.h"
 #include "coordinator/common/types/xid.h"
+#include "coordinator/history/entries.h"
 
 namespace vow::history {
 

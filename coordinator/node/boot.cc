@@ -80,7 +80,7 @@ storage::Result<raft::Restored> recover(storage::LogStore& log, storage::Snapsho
   }
   const auto held = holds(log, at);
   if (!held) return Failure{held.error()};
-  if (!*held && !VOW_PLANTED(log_not_restarted_after_snapshot)) {
+  if (!*held && !VOW_INJECTED_BUG(log_not_restarted_after_snapshot)) {
     storage::LogWrite restart;
     restart.restart_at = at;
     // The snapshot may have reached the disk before the term in which it came did. Then no vote of that term

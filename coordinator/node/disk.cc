@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "coordinator/common/base/limits.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/limits.h"
 
 namespace vow::node {
 namespace {
@@ -96,7 +96,7 @@ DiskEvent carry_out(std::vector<LogJob>& jobs, storage::LogStore& store) {
   }
   // Only barriers: what they wait for was written before.
   const storage::Result<void> written = empty ? storage::Result<void>() : store.write(batch);
-  if (written || (VOW_PLANTED(failed_write_acknowledged) && written.error().fault == Fault::failed)) {
+  if (written || (VOW_INJECTED_BUG(failed_write_acknowledged) && written.error().fault == Fault::failed)) {
     const LogWritten event{jobs.back().seq};
     jobs.clear();
     return event;

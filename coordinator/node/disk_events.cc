@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/node/node.h"
 
 namespace vow::node {
@@ -58,7 +58,7 @@ void Node::on(const SnapshotSaved& event) {
   saving_ = false;
   if (!event.result) {
     const bool may_pass = event.result.error().fault == storage::Fault::no_space;
-    if (!may_pass || VOW_PLANTED(stops_without_room)) return stop(event.result.error());
+    if (!may_pass || VOW_INJECTED_BUG(stops_without_room)) return stop(event.result.error());
     // The old snapshot stays, and so does the log after it.
     snapshot_refusal_ = event.result.error().what;
     no_snapshot_for_ticks_ = options_.disk_retry_ticks;

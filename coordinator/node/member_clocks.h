@@ -11,8 +11,8 @@
 #include <optional>
 #include <set>
 
-#include "coordinator/common/base/ids.h"
 #include "coordinator/common/base/clock_reading.h"
+#include "coordinator/common/base/ids.h"
 
 namespace vow::node {
 

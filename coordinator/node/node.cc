@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/node/batch.h"
 
 namespace vow::node {
@@ -63,13 +63,13 @@ void Node::persist(raft::Persist persist) {
 }
 
 void Node::apply_committed() {
-  if (loads_ > 0 && !VOW_PLANTED(applies_while_loading)) return;
+  if (loads_ > 0 && !VOW_INJECTED_BUG(applies_while_loading)) return;
   while (!to_apply_.empty()) {
     const storage::Entry entry = std::move(to_apply_.front());
     to_apply_.pop_front();
     if (entry.index <= applied_.index) continue;  // the snapshot that was loaded holds it already
-    VOW_CHECK(entry.index == applied_.index.next() || VOW_PLANTED(applies_while_loading), "entry {} after {}",
-              describe(entry.position()), describe(applied_));
+    VOW_CHECK(entry.index == applied_.index.next() || VOW_INJECTED_BUG(applies_while_loading),
+              "entry {} after {}", describe(entry.position()), describe(applied_));
     apply(entry);
   }
 }

@@ -7,8 +7,8 @@
 // ask for votes, but only where no leader is heard. Answers from strangers are never needed.
 #include <algorithm>
 
-#include "coordinator/common/base/limits.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/limits.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {
@@ -98,7 +98,7 @@ bool Raft::is_led_by_another(NodeId than) const {
 bool Raft::speaks_of_the_unknown(const Message& m) const {
   // A leader never names an index beyond what this node has acknowledged to it.
   if (const auto* heartbeat = std::get_if<Heartbeat>(&m.body))
-    return heartbeat->commit > log_.last().index && !VOW_PLANTED(heartbeat_commits_unseen);
+    return heartbeat->commit > log_.last().index && !VOW_INJECTED_BUG(heartbeat_commits_unseen);
   const Leader* leader = leading();
   if (leader == nullptr || m.term != hard_state_.term) return false;
   if (const auto* reply = std::get_if<AppendReply>(&m.body))

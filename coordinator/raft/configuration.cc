@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <vector>
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/bytes.h"
 #include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/bug_injection.h"
 
 namespace vow::raft {
 namespace {
@@ -49,9 +49,9 @@ std::set<NodeId> Configuration::members() const {
 }
 
 std::uint64_t Configuration::reached_by_quorum(const std::function<std::uint64_t(NodeId)>& value) const {
-  if (VOW_PLANTED(learner_counts_in_quorum)) return reached_by_majority(members(), value);
+  if (VOW_INJECTED_BUG(learner_counts_in_quorum)) return reached_by_majority(members(), value);
   const std::uint64_t reached = reached_by_majority(voters, value);
-  if (!joint() || VOW_PLANTED(old_majority_forgotten)) return reached;
+  if (!joint() || VOW_INJECTED_BUG(old_majority_forgotten)) return reached;
   return std::min(reached, reached_by_majority(voters_outgoing, value));
 }
 

@@ -1,8 +1,8 @@
 // How a node becomes the leader: it asks for pre-votes, stands for election, and counts the votes (sections
 // 5.2, 5.4.1; dissertation, 9.6).
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {
@@ -89,7 +89,7 @@ void Raft::count_votes() {
 
 void Raft::handle(const Message& m, const PreVoteRequest& request) {
   if (hears_a_leader()) return;
-  const bool up_to_date = log_.is_up_to_date(request.last) || VOW_PLANTED(vote_for_shorter_log);
+  const bool up_to_date = log_.is_up_to_date(request.last) || VOW_INJECTED_BUG(vote_for_shorter_log);
   const bool grant = request.term_wanted > hard_state_.term && up_to_date;
   send(m.from, PreVoteReply{.term_wanted = request.term_wanted, .granted = grant});
 }
@@ -103,9 +103,9 @@ void Raft::handle(const Message& m, const PreVoteReply& reply) {
 
 void Raft::handle(const Message& m, const VoteRequest& request) {
   const bool free =
-      hard_state_.vote.is_zero() || hard_state_.vote == m.from || VOW_PLANTED(votes_twice_in_a_term);
-  const bool follows_nobody = leadership().leader.is_zero() || VOW_PLANTED(votes_twice_in_a_term);
-  const bool up_to_date = log_.is_up_to_date(request.last) || VOW_PLANTED(vote_for_shorter_log);
+      hard_state_.vote.is_zero() || hard_state_.vote == m.from || VOW_INJECTED_BUG(votes_twice_in_a_term);
+  const bool follows_nobody = leadership().leader.is_zero() || VOW_INJECTED_BUG(votes_twice_in_a_term);
+  const bool up_to_date = log_.is_up_to_date(request.last) || VOW_INJECTED_BUG(vote_for_shorter_log);
   if (!free || !follows_nobody || !up_to_date) {
     send(m.from, VoteReply{.granted = false});
     return;

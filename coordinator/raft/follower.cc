@@ -1,8 +1,8 @@
 // How a follower takes over what the leader of this term has (section 5.3).
 #include <algorithm>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {
@@ -25,7 +25,7 @@ void Raft::handle(const Message& m, const Append& append) {
     return;
   }
   if (!log_.contains(append.prev) &&
-      !(VOW_PLANTED(previous_entry_not_compared) && append.prev.index <= log_.last().index)) {
+      !(VOW_INJECTED_BUG(previous_entry_not_compared) && append.prev.index <= log_.last().index)) {
     send(m.from,
          AppendReply{
              .accepted = false, .index = append.prev.index, .hint = log_.possible_agreement(append.prev)});
@@ -38,7 +38,7 @@ void Raft::handle(const Message& m, const Append& append) {
 }
 
 void Raft::take_entries(const Append& append) {
-  if (VOW_PLANTED(append_always_truncates) && !append.entries.empty() &&
+  if (VOW_INJECTED_BUG(append_always_truncates) && !append.entries.empty() &&
       append.entries.front().index <= log_.last().index && append.entries.front().index > commit_) {
     leave_configurations_from(append.entries.front().index);
     log_.truncate_from(append.entries.front().index);
@@ -47,7 +47,7 @@ void Raft::take_entries(const Append& append) {
     if (const auto mine = log_.term_at(entry.index)) {
       // An entry that is already here must not cut off the entries after it, because this message may be
       // older than those.
-      if (*mine == entry.term || VOW_PLANTED(conflict_check_skipped)) continue;
+      if (*mine == entry.term || VOW_INJECTED_BUG(conflict_check_skipped)) continue;
       VOW_CHECK(entry.index > commit_, "entry {} of node {} contradicts a committed one of term {}",
                 describe(entry.position()), options_.self.value(), mine->value());
       leave_configurations_from(entry.index);
@@ -79,7 +79,7 @@ void Raft::snapshot_received(NodeId from, Term term, LogPosition at, const Confi
       commit_ = handed_out_ = at.index;
       configurations_.clear();
       configurations_.emplace_back(
-          at.index, VOW_PLANTED(snapshot_loses_configuration) ? Configuration{} : configuration);
+          at.index, VOW_INJECTED_BUG(snapshot_loses_configuration) ? Configuration{} : configuration);
       output_.install = at;
     }
   }

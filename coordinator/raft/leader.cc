@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {
@@ -44,7 +44,7 @@ void Raft::tick_leader(Leader& leader) {
     heartbeat_to_all();
   }
   for (auto& [node, progress] : leader.followers) progress.tick();
-  if (disk_hangs() && !leader.transfer && !VOW_PLANTED(hung_disk_leads)) leave_to_working_disk();
+  if (disk_hangs() && !leader.transfer && !VOW_INJECTED_BUG(hung_disk_leads)) leave_to_working_disk();
 }
 
 // A quorum can commit without the leader's disk. But the leader applies only what is durable on its own disk,
@@ -77,7 +77,8 @@ void Raft::leave_to_working_disk() {
 void Raft::heartbeat_to_all() {
   const Leader& leader = *leading();
   for (const auto& [node, progress] : leader.followers) {
-    const Index known = VOW_PLANTED(heartbeat_commits_unseen) ? commit_ : std::min(commit_, progress.match());
+    const Index known =
+        VOW_INJECTED_BUG(heartbeat_commits_unseen) ? commit_ : std::min(commit_, progress.match());
     send(node, Heartbeat{.commit = known, .round = leader.reads.round()});
   }
 }
@@ -171,7 +172,7 @@ void Raft::maybe_commit() {
   Leader& leader = *leading();
   const Index reached(configuration().reached_by_quorum([&](NodeId node) -> std::uint64_t {
     if (node == options_.self) {
-      return VOW_PLANTED(leader_counts_unsynced) ? log_.last().index.value() : log_.stable().value();
+      return VOW_INJECTED_BUG(leader_counts_unsynced) ? log_.last().index.value() : log_.stable().value();
     }
     const auto follower = leader.followers.find(node);
     return follower == leader.followers.end() ? 0 : follower->second.match().value();
@@ -179,7 +180,7 @@ void Raft::maybe_commit() {
   if (reached <= commit_) return;
   // An entry of an earlier term may be on a quorum's disks and still be overwritten (figure 8). It is
   // committed only when an entry of this term after it is committed.
-  if (log_.term_at(reached) != hard_state_.term && !VOW_PLANTED(commit_by_counting)) return;
+  if (log_.term_at(reached) != hard_state_.term && !VOW_INJECTED_BUG(commit_by_counting)) return;
   const Index before = commit_;
   commit_to(reached);
   on_commit_advanced(before);
@@ -202,7 +203,7 @@ Result<void, Refusal> Raft::read(ReadId id) {
   if (leader == nullptr) return Failure{Refusal::not_leader};
   if (leader->reads.size() >= limits::pending_reads_max) return Failure{Refusal::overloaded};
   leader->reads.add(id, commit_);
-  if (VOW_PLANTED(read_without_confirming)) {
+  if (VOW_INJECTED_BUG(read_without_confirming)) {
     (void)leader->reads.begin_round();
     for (ReadReady ready : leader->reads.confirmed(leader->reads.round())) output_.reads.push_back(ready);
   }
@@ -212,14 +213,14 @@ Result<void, Refusal> Raft::read(ReadId id) {
 void Raft::confirm_reads() {
   Leader& leader = *leading();
   // The leader knows what earlier terms committed only once an entry of this term is committed.
-  if (commit_ < leader.first && !VOW_PLANTED(read_before_own_term)) return;
+  if (commit_ < leader.first && !VOW_INJECTED_BUG(read_before_own_term)) return;
   const std::uint64_t round = configuration().reached_by_quorum([&](NodeId node) -> std::uint64_t {
     if (node == options_.self) return leader.reads.round();
     const auto follower = leader.followers.find(node);
     return follower == leader.followers.end() ? 0 : follower->second.round;
   });
   const std::uint64_t counted =
-      VOW_PLANTED(read_confirmed_by_older_round) && round > 0 ? leader.reads.round() : round;
+      VOW_INJECTED_BUG(read_confirmed_by_older_round) && round > 0 ? leader.reads.round() : round;
   for (const ReadReady ready : leader.reads.confirmed(counted)) output_.reads.push_back(ready);
 }
 

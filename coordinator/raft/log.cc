@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/bug_injection.h"
 
 namespace vow::raft {
 
@@ -88,7 +88,7 @@ void Log::truncate_from(Index index) {
   }
   // Writes on their way may make old entries beyond the cut durable. Memory no longer holds those entries.
   stable_ = std::min(stable_, index.prev());
-  if (VOW_PLANTED(truncation_forgets_writes)) return;
+  if (VOW_INJECTED_BUG(truncation_forgets_writes)) return;
   for (auto& write : outstanding_) write.last = std::min(write.last, index.prev());
 }
 

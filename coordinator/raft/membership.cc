@@ -7,9 +7,9 @@
 // A change of learners alone needs no joint step: it alters no quorum.
 #include <algorithm>
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {
@@ -51,7 +51,7 @@ std::optional<Refusal> Raft::objection(const Membership& wanted) const {
   if (leader->transfer) return Refusal::transferring;
   // Two leaders that each append a change without having committed an entry of their term could go separate
   // ways.
-  if (commit_ < leader->first && !VOW_PLANTED(change_before_own_entry)) return Refusal::not_ready;
+  if (commit_ < leader->first && !VOW_INJECTED_BUG(change_before_own_entry)) return Refusal::not_ready;
   const Configuration& now = configuration();
   if (configurations_.back().first > commit_ || now.joint()) return Refusal::change_in_progress;
   const bool overlap = std::any_of(wanted.voters.begin(), wanted.voters.end(),
@@ -80,7 +80,7 @@ Result<LogPosition, Refusal> Raft::change_membership(const Membership& wanted) {
   if (wanted.voters != next.voters) next.voters_outgoing = next.voters;
   next.voters = wanted.voters;
   next.learners = wanted.learners;
-  if (VOW_PLANTED(joint_step_skipped)) next.voters_outgoing.clear();
+  if (VOW_INJECTED_BUG(joint_step_skipped)) next.voters_outgoing.clear();
   propose_configuration(next);
   return log_.last();
 }

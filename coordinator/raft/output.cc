@@ -1,9 +1,9 @@
 // Collects what the caller must do (output.h).
 #include <algorithm>
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {
@@ -14,7 +14,7 @@ void Raft::send(NodeId to, decltype(Message::body) body) {
 
 // For votes and acknowledgements: they promise what is in the next write, or in one before it.
 void Raft::send_once_durable(NodeId to, decltype(Message::body) body) {
-  if (VOW_PLANTED(acknowledged_before_fsync) && std::holds_alternative<AppendReply>(body)) {
+  if (VOW_INJECTED_BUG(acknowledged_before_fsync) && std::holds_alternative<AppendReply>(body)) {
     send(to, std::move(body));
     return;
   }
@@ -64,7 +64,7 @@ Output Raft::take_output() {
                     .then_send = std::exchange(then_send_, {})};
     if (state_changed) {
       persist.write.hard_state = hard_state_;
-      if (VOW_PLANTED(vote_not_persisted)) persist.write.hard_state->vote = NodeId();
+      if (VOW_INJECTED_BUG(vote_not_persisted)) persist.write.hard_state->vote = NodeId();
       written_hard_state_ = hard_state_;
     }
     next_seq_ = next_seq_.next();

@@ -1,7 +1,7 @@
 #include "coordinator/raft/raft.h"
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::raft {
 
@@ -103,7 +103,7 @@ bool Raft::settle_term(const Message& m) {
                            std::holds_alternative<TimeoutNow>(m.body);
   // A pre-vote is about a term that does not exist yet.
   if (std::holds_alternative<PreVoteRequest>(m.body)) {
-    if (VOW_PLANTED(term_taken_from_pre_vote)) {
+    if (VOW_INJECTED_BUG(term_taken_from_pre_vote)) {
       const Term wanted = std::get<PreVoteRequest>(m.body).term_wanted;
       if (wanted > hard_state_.term) become_follower(wanted, NodeId());
     }
@@ -127,7 +127,7 @@ bool Raft::settle_term(const Message& m) {
   // and its followers would ignore this node.
   if (from_leader) send(m.from, AppendReply{.accepted = false, .index = log_.last().index, .hint = {}});
   if (std::holds_alternative<VoteRequest>(m.body)) send(m.from, VoteReply{.granted = false});
-  return VOW_PLANTED(stale_votes_counted) && std::holds_alternative<VoteReply>(m.body);
+  return VOW_INJECTED_BUG(stale_votes_counted) && std::holds_alternative<VoteReply>(m.body);
 }
 
 bool Raft::hears_a_leader() const {

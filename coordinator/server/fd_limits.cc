@@ -28,18 +28,18 @@ OpenFilesShares share_open_files(int max) {
           .peers = max - std::min(32, max / 8)};
 }
 
-std::vector<dispatch::Metric> metrics_of_connections(const network::ServerFigures& clients,
-                                                     const network::ServerFigures& peers) {
-  using Kind = dispatch::Metric::Kind;
+std::vector<services::Metric> metrics_of_connections(const net::ServerFigures& clients,
+                                                     const net::ServerFigures& peers) {
+  using Kind = services::Metric::Kind;
   const auto figure = [](std::string name, std::string help, Kind kind, auto value,
                          std::map<std::string, std::string> labels = {}) {
-    return dispatch::Metric{.name = std::move(name),
+    return services::Metric{.name = std::move(name),
                             .help = std::move(help),
                             .kind = kind,
                             .labels = std::move(labels),
                             .value = static_cast<double>(value)};
   };
-  std::vector<dispatch::Metric> all{figure("vow_open_files_max",
+  std::vector<services::Metric> all{figure("vow_open_files_max",
                                            "Files that the process may have open, including connections",
                                            Kind::gauge, open_files_max())};
   for (const auto& [port, figures] : {std::pair("client", clients), std::pair("peer", peers)}) {

@@ -7,8 +7,8 @@
 
 #include <vector>
 
-#include "coordinator/service/types/requests.h"
 #include "coordinator/common/net/server.h"
+#include "coordinator/service/types/requests.h"
 
 namespace vow::server {
 
@@ -26,7 +26,7 @@ struct OpenFilesShares {
 [[nodiscard]] OpenFilesShares share_open_files(int max);
 
 // For /metrics.
-[[nodiscard]] std::vector<dispatch::Metric> metrics_of_connections(const network::ServerFigures& clients,
-                                                                   const network::ServerFigures& peers);
+[[nodiscard]] std::vector<services::Metric> metrics_of_connections(const net::ServerFigures& clients,
+                                                                   const net::ServerFigures& peers);
 
 }  // namespace vow::server

@@ -6,7 +6,7 @@
 
 namespace vow::server {
 
-StepRequests::StepRequests(Options options, dispatch::Loop& loop)
+StepRequests::StepRequests(Options options, services::Loop& loop)
     : options_(std::move(options)),
       sender_({.thread = "vow-steps", .refusal = std::bind_front(&StepRequests::refusal, this)}, loop) {}
 
@@ -16,7 +16,7 @@ std::string StepRequests::refusal(const std::string& host, const std::string& wi
   return fmt::format("{} is no host to which steps may be sent: add it to sagas.http_hosts", with_port);
 }
 
-void StepRequests::call(dispatch::StepRequest request, std::function<void(sagas::Answer)> done) {
+void StepRequests::call(services::StepRequest request, std::function<void(sagas::Answer)> done) {
   const std::size_t space = request.call.find(' ');
   sender_.send({.method = request.call.substr(0, space),
                 .url = request.call.substr(space + 1),
@@ -25,7 +25,7 @@ void StepRequests::call(dispatch::StepRequest request, std::function<void(sagas:
                 .timeout = options_.timeout,
                 .response_bytes_max = sagas::Attempts::output_max},
                [done = std::move(done)](Result<http::Sender::Received, std::string> received) {
-                 done(received ? dispatch::answer_of(received->status, std::move(received->body))
+                 done(received ? services::answer_of(received->status, std::move(received->body))
                                : sagas::Answer{sagas::Answer::Kind::error, received.error()});
                });
 }

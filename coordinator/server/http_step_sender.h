@@ -9,13 +9,13 @@
 #include <string>
 #include <vector>
 
+#include "coordinator/api/http/client.h"
 #include "coordinator/service/coordinator.h"
 #include "coordinator/service/saga/http_step_client.h"
-#include "coordinator/api/http/client.h"
 
 namespace vow::server {
 
-class StepRequests final : public dispatch::StepCaller {
+class StepRequests final : public services::StepCaller {
  public:
   struct Options {
     std::vector<std::string> hosts;  // "flights", or "flights:8080" for this port alone
@@ -23,8 +23,8 @@ class StepRequests final : public dispatch::StepCaller {
   };
 
   // Answers on `loop`.
-  StepRequests(Options options, dispatch::Loop& loop);
-  void call(dispatch::StepRequest request, std::function<void(sagas::Answer)> done) override;
+  StepRequests(Options options, services::Loop& loop);
+  void call(services::StepRequest request, std::function<void(sagas::Answer)> done) override;
 
  private:
   [[nodiscard]] std::string refusal(const std::string& host, const std::string& with_port) const;

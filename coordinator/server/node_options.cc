@@ -7,8 +7,8 @@
 namespace vow::server {
 namespace {
 
-dispatch::Policy policy_of(const std::string& name) {
-  const auto policy = dispatch::policy_named(name);
+services::Policy policy_of(const std::string& name) {
+  const auto policy = services::policy_named(name);
   VOW_CHECK(policy.has_value(), "the configuration was checked, and there is no policy {}", name);
   return *policy;
 }
@@ -19,11 +19,11 @@ txn::DecisionOptions decision_options(const ServeConfig& config) {
   return {.grace_ms = config.transactions.grace_ms};
 }
 
-dispatch::CoordinatorOptions coordinator_options(const ServeConfig& config, const MemberAddresses& own) {
-  dispatch::CoordinatorOptions options;
+services::CoordinatorOptions coordinator_options(const ServeConfig& config, const MemberAddresses& own) {
+  services::CoordinatorOptions options;
   options.own_addresses = own;
 
-  dispatch::TransactionsOptions& transactions = options.leader.transactions;
+  services::TransactionsOptions& transactions = options.leader.transactions;
   transactions.timeout_s_default = static_cast<std::uint32_t>(config.transactions.timeout_default_ms / 1000);
   transactions.committed_bits_bytes = config.memory.committed_bits_bytes;
   transactions.open.open_max = config.transactions.open_max;
@@ -39,7 +39,7 @@ dispatch::CoordinatorOptions coordinator_options(const ServeConfig& config, cons
   options.leader.sessions_max = config.sessions.max;
   options.leader.locks = {.requests_max = config.locks.requests_max, .leases_max = config.locks.leases_max};
   options.leader.requests_at_once_max = config.sagas.http_at_once_max;
-  dispatch::DeliveryOptions& delivery = options.leader.delivery;
+  services::DeliveryOptions& delivery = options.leader.delivery;
   delivery.session_expires_ms = config.sessions.expires_after_ms;
   delivery.report_timeout_ms = config.delivery.report_timeout_ms;
   delivery.backoff.cap_ms = config.delivery.backoff_max_ms;
@@ -72,8 +72,8 @@ node::Options node_options(const ServeConfig& config, NodeId self) {
   return options;
 }
 
-network::ServerOptions client_server_options(const ServeConfig& config) {
-  network::ServerOptions options;
+net::ServerOptions client_server_options(const ServeConfig& config) {
+  net::ServerOptions options;
   options.address = config.client.listen.host;
   options.port = config.client.listen.port;
   options.io_threads = config.client.threads;

@@ -1,23 +1,23 @@
 // Makes the options of each part of a node from what an operator has configured.
 #pragma once
 
-#include "coordinator/service/node_coordinator.h"
 #include "coordinator/api/http/server.h"
 #include "coordinator/common/net/server.h"
 #include "coordinator/node/node.h"
-#include "coordinator/server/serve_config.h"
 #include "coordinator/server/http_step_sender.h"
+#include "coordinator/server/serve_config.h"
+#include "coordinator/service/node_coordinator.h"
 
 namespace vow::server {
 
 using machine::MemberAddresses;
 
 [[nodiscard]] txn::DecisionOptions decision_options(const ServeConfig& config);
-[[nodiscard]] dispatch::CoordinatorOptions coordinator_options(const ServeConfig& config,
+[[nodiscard]] services::CoordinatorOptions coordinator_options(const ServeConfig& config,
                                                                const MemberAddresses& own);
 [[nodiscard]] StepRequests::Options step_request_options(const ServeConfig& config);
 [[nodiscard]] node::Options node_options(const ServeConfig& config, NodeId self);
-[[nodiscard]] network::ServerOptions client_server_options(const ServeConfig& config);
+[[nodiscard]] net::ServerOptions client_server_options(const ServeConfig& config);
 [[nodiscard]] http::Options http_server_options(const ServeConfig& config);
 
 }  // namespace vow::server

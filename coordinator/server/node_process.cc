@@ -4,20 +4,20 @@
 #include <random>
 #include <thread>
 
-#include "coordinator/cluster/discovery/bootstrap.h"
-#include "coordinator/service/coordinator_loop.h"
-#include "coordinator/history/history_store.h"
 #include "coordinator/api/http/server.h"
-#include "coordinator/common/net/server.h"
-#include "coordinator/node/boot.h"
-#include "coordinator/node/disk_thread.h"
+#include "coordinator/api/thrift/handler.h"
+#include "coordinator/cluster/discovery/bootstrap.h"
 #include "coordinator/cluster/peers/links.h"
 #include "coordinator/cluster/peers/service.h"
-#include "coordinator/api/thrift/handler.h"
-#include "coordinator/server/node_options.h"
-#include "coordinator/server/node_store.h"
+#include "coordinator/common/net/server.h"
+#include "coordinator/history/history_store.h"
+#include "coordinator/node/boot.h"
+#include "coordinator/node/disk_thread.h"
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/http_step_sender.h"
+#include "coordinator/server/node_options.h"
+#include "coordinator/server/node_store.h"
+#include "coordinator/service/coordinator_loop.h"
 
 namespace vow::server {
 namespace {
@@ -69,17 +69,17 @@ struct NodeProcess::Parts {
   const std::uint64_t process = draw() | 1;
   std::unique_ptr<NodeStore> store;
   std::shared_ptr<peers::PeerService> peer_service;
-  std::unique_ptr<network::Server> peer_server;
+  std::unique_ptr<net::Server> peer_server;
   MemberAddresses own;
-  std::unique_ptr<dispatch::Replica> replica;
-  std::unique_ptr<dispatch::NodeCoordinator> coordinator;
-  std::unique_ptr<dispatch::CoordinatorLoop> loop;
+  std::unique_ptr<services::Replica> replica;
+  std::unique_ptr<services::NodeCoordinator> coordinator;
+  std::unique_ptr<services::CoordinatorLoop> loop;
   std::unique_ptr<StepRequests> step_requests;
   std::unique_ptr<http::Sender> to_members;
   std::unique_ptr<history::Keeper> history;
   std::unique_ptr<node::DiskThread> disk;
   std::unique_ptr<peers::PeerLinks> links;
-  std::unique_ptr<network::Server> client_server;
+  std::unique_ptr<net::Server> client_server;
   std::unique_ptr<http::Server> http_server;
   // Used on the loop: the members as the links know them.
   raft::Configuration linked;
@@ -108,13 +108,13 @@ NodeProcess::Parts::Failed NodeProcess::Parts::open_store() {
 NodeProcess::Parts::Failed NodeProcess::Parts::listen_to_peers() {
   peer_service =
       std::make_shared<peers::PeerService>(store->identity().node, say(LogLevel::warning), process);
-  network::ServerOptions options = peers::peer_server_options();
+  net::ServerOptions options = peers::peer_server_options();
   options.address = config.peer.listen.host;
   options.port = config.peer.listen.port;
   options.descriptors_max = share_open_files(open_files_max()).peers;
   options.log = say(LogLevel::warning);
-  peer_server = std::make_unique<network::Server>(
-      options, std::make_shared<wire::peer::PeerAsyncProcessor>(peer_service));
+  peer_server =
+      std::make_unique<net::Server>(options, std::make_shared<wire::peer::PeerAsyncProcessor>(peer_service));
   const auto port = peer_server->start();
   if (!port) return port.error();
   own.peer = with_port(config.peer.advertise, *port);
@@ -142,7 +142,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::have_a_cell(const std::atomic<boo
 
 NodeProcess::Parts::Failed NodeProcess::Parts::begin(const discovery::BeginCell& beginning) {
   const discovery::FormedCell& cell = beginning.cell;
-  dispatch::Replica first(decision_options(config));
+  services::Replica first(decision_options(config));
   raft::Configuration configuration;
   if (beginning.with_first_members) {
     machine::Members members;
@@ -162,16 +162,16 @@ NodeProcess::Parts::Failed NodeProcess::Parts::begin(const discovery::BeginCell&
 NodeProcess::Parts::Failed NodeProcess::Parts::run(const std::atomic<bool>& stop) {
   if (const auto opened = store->open_log(); !opened) return opened.error().what;
   const NodeId self = store->identity().node;
-  replica = std::make_unique<dispatch::Replica>(decision_options(config));
+  replica = std::make_unique<services::Replica>(decision_options(config));
   auto restored = node::recover(store->log(), store->snapshots(), *replica);
   if (!restored) return restored.error().what;
 
   own.client = to_string(config.client.advertise);
   own.http = to_string(config.http.advertise);
   coordinator =
-      std::make_unique<dispatch::NodeCoordinator>(coordinator_options(config, own), *replica, random.fork());
+      std::make_unique<services::NodeCoordinator>(coordinator_options(config, own), *replica, random.fork());
   coordinator->on_warning(say(LogLevel::warning));
-  loop = std::make_unique<dispatch::CoordinatorLoop>(
+  loop = std::make_unique<services::CoordinatorLoop>(
       node::Runner::Options{.tick = std::chrono::milliseconds(config.raft.tick_ms)}, *coordinator);
   step_requests = std::make_unique<StepRequests>(step_request_options(config), *loop);
   coordinator->set_step_caller(*step_requests);
@@ -196,7 +196,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::run(const std::atomic<bool>& stop
   auto node = std::make_unique<node::Node>(node_options(config, self), *std::move(restored),
                                            node::Node::Ports{*links, *disk, *replica}, random.fork());
   loop->at_turn_end([this] { look_at_members(); });
-  coordinator->on_disk_changed([log = log](const dispatch::Check& disk) {
+  coordinator->on_disk_changed([log = log](const services::Check& disk) {
     log(disk.ok ? LogLevel::info : LogLevel::warning, disk.detail);
   });
   loop->start(std::move(node));
@@ -252,7 +252,7 @@ std::string NodeProcess::Parts::replaced() const {
 // The servers accept calls before the loop runs. Such calls wait for it.
 NodeProcess::Parts::Failed NodeProcess::Parts::open_doors() {
   const OpenFilesShares files = share_open_files(open_files_max());
-  network::ServerOptions options = client_server_options(config);
+  net::ServerOptions options = client_server_options(config);
   options.descriptors_max = files.clients;
   options.log = say(LogLevel::warning);
   const rpc::HandlerOptions handler_options{
@@ -260,7 +260,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::open_doors() {
                  .container_elements_max = options.container_elements_max},
       .takes_operator_acts = config.client.operators,
       .on_operator_act = say(LogLevel::info)};
-  client_server = std::make_unique<network::Server>(
+  client_server = std::make_unique<net::Server>(
       options, std::make_shared<rpc::Handler>(handler_options, *loop, options.io_threads));
   const auto client_port = client_server->start();
   if (!client_port) return client_port.error();
@@ -343,7 +343,7 @@ void NodeProcess::drain(std::chrono::milliseconds at_most) {
     const auto asked = std::make_shared<std::promise<bool>>();
     auto answer = asked->get_future();
     const bool posted = parts_->loop->post(
-        [this, asked](dispatch::Coordinator&) { asked->set_value(parts_->coordinator->drain()); });
+        [this, asked](services::Coordinator&) { asked->set_value(parts_->coordinator->drain()); });
     if (posted && answer.wait_until(end) == std::future_status::ready && !answer.get()) return;
     std::this_thread::sleep_for(20ms);
   }
@@ -353,7 +353,7 @@ NodeId NodeProcess::node() const { return parts_->store->identity().node; }
 std::string NodeProcess::client_address() const { return parts_->own.client; }
 std::string NodeProcess::peer_address() const { return parts_->own.peer; }
 std::string NodeProcess::http_address() const { return parts_->own.http; }
-dispatch::Loop& NodeProcess::loop() { return *parts_->loop; }
+services::Loop& NodeProcess::loop() { return *parts_->loop; }
 
 std::uint64_t NodeProcess::log_syncs() const { return parts_->disk->log_syncs(); }
 

@@ -1,12 +1,12 @@
 // A complete coordinator node in this process: its stores, its loop, its links to the other members, and its
 // two servers for clients. `vow serve` runs one until a signal comes; benchmarks and tests run them too.
 //
-//   threads   vow-node       the loop: consensus, state, coordinator       (dispatch::CoordinatorLoop)
+//   threads   vow-node       the loop: consensus, state, coordinator       (services::CoordinatorLoop)
 //             vow-log        makes the log durable                         (node::DiskThread)
 //             vow-snapshot   writes and reads snapshots
 //             vow-peers      to the other members                          (peers::PeerLinks)
-//             vow-peer-in-N  from the other members                        (network::Server)
-//             vow-rpc-N      clients, client.threads of them               (network::Server)
+//             vow-peer-in-N  from the other members                        (net::Server)
+//             vow-rpc-N      clients, client.threads of them               (net::Server)
 //             vow-http       all clients by HTTP                           (http::Server)
 //             vow-steps      sagas' steps, to services by HTTP             (StepRequests)
 //             vow-history    what has ended, on disk                       (history::Keeper)
@@ -19,9 +19,9 @@
 #include <string>
 
 #include "coordinator/common/base/result.h"
-#include "coordinator/service/coordinator.h"
 #include "coordinator/server/log.h"
 #include "coordinator/server/serve_config.h"
+#include "coordinator/service/coordinator.h"
 
 namespace vow::server {
 
@@ -47,7 +47,7 @@ class NodeProcess {
   [[nodiscard]] std::string client_address() const;
   [[nodiscard]] std::string peer_address() const;
   [[nodiscard]] std::string http_address() const;
-  [[nodiscard]] dispatch::Loop& loop();
+  [[nodiscard]] services::Loop& loop();
   // How often its log was made durable.
   [[nodiscard]] std::uint64_t log_syncs() const;
   // Why the node stopped by itself; empty while it runs.

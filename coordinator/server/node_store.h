@@ -15,9 +15,9 @@
 #include "coordinator/node/state_machine.h"
 #include "coordinator/raft/configuration.h"
 #include "coordinator/server/identity.h"
-#include "storage/snapshot/file_snapshot_store.h"
 #include "storage/disk/posix_disk.h"
 #include "storage/log/sqlite_log_store.h"
+#include "storage/snapshot/file_snapshot_store.h"
 
 namespace vow::server {
 

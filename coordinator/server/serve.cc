@@ -10,9 +10,9 @@
 #include <fmt/format.h>
 #include <fmt/ostream.h>
 
+#include "coordinator/server/fd_limits.h"
 #include "coordinator/server/log.h"
 #include "coordinator/server/node_process.h"
-#include "coordinator/server/fd_limits.h"
 
 namespace vow::server {
 namespace {

@@ -1,5 +1,5 @@
 # The words alone, for those who need nothing else.
-vow_library(dispatch_words
+vow_library(service_types
   SOURCES types/requests.cc
   DEPENDS machine node
   LINKS vow_thrift_client)
@@ -11,10 +11,10 @@ vow_library(delivery
   LINKS vow_thrift_client)
 
 # A node's coordinator: what leads, follows, answers and shows.
-vow_library(dispatch
+vow_library(service
   SOURCES
     coordinator_loop.cc txn/deadlock_detector.cc types/recent_transactions.cc leader.cc types/limits.cc lock/lock_service.cc lock/lock_manager.cc
     status/status_service.cc node_coordinator.cc admin/admin_service.cc replica.cc
     saga/saga_service.cc saga/dynamic_sagas.cc saga/saga_view.cc txn/txn_view.cc saga/http_step_client.cc txn/txn_service.cc txn/txn_background.cc txn/outcome_waiters.cc
     status/diagnostics.cc status/contention.cc status/time_series.cc status/monitor.cc
-  DEPENDS delivery dispatch_words machine node)
+  DEPENDS delivery service_types machine node)

@@ -18,10 +18,10 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/service/types/requests.h"
 #include "coordinator/node/node.h"
+#include "coordinator/service/types/requests.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class Coordinator {
  public:
@@ -123,4 +123,4 @@ class Loop {
   virtual void at_turn_end(std::function<void()> hook) = 0;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -3,7 +3,7 @@
 #include <ctime>
 #include <utility>
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 std::uint64_t read_ms(clockid_t clock) {
@@ -49,4 +49,4 @@ bool CoordinatorLoop::deliver(std::vector<node::PeerMessage> messages) {
   });
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

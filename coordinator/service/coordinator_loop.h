@@ -6,10 +6,10 @@
 #include <memory>
 #include <vector>
 
-#include "coordinator/service/node_coordinator.h"
 #include "coordinator/node/runner.h"
+#include "coordinator/service/node_coordinator.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 // Now, by the machine's clocks. The monotonic one goes on while the machine sleeps.
 [[nodiscard]] txn::Moment moment_now();
@@ -43,4 +43,4 @@ class CoordinatorLoop final : public Loop {
   node::Runner runner_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

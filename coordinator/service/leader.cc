@@ -6,7 +6,7 @@
 
 #include "coordinator/common/base/check.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 // What may be looked at of sagas for one answer to a poll, so that the loop goes on. Their inputs are a part of it, and clients
@@ -210,4 +210,4 @@ void Leader::check_invariants() const {
   delivery().check_invariants();
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -15,14 +15,14 @@
 #include <unordered_map>
 #include <vector>
 
-#include "coordinator/service/txn/deadlock_detector.h"
 #include "coordinator/service/context/leader_context.h"
-#include "coordinator/service/types/limits.h"
 #include "coordinator/service/lock/lock_manager.h"
 #include "coordinator/service/saga/saga_service.h"
+#include "coordinator/service/txn/deadlock_detector.h"
 #include "coordinator/service/txn/txn_service.h"
+#include "coordinator/service/types/limits.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 struct LeaderOptions {
   TransactionsOptions transactions;
@@ -106,4 +106,4 @@ class Leader {
   PollToken last_poll_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -4,12 +4,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 #include "coordinator/service/status/monitor.h"
 #include "coordinator/state/txn/resolve.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& replica, Random random)
     : options_(options),
@@ -80,7 +80,8 @@ void NodeCoordinator::follow_leadership() {
     lost->end();
   }
   if (leading_ || !leads) return;
-  const bool knows_all_before = machine().applied().term == now.term || VOW_PLANTED(answers_before_own_entry);
+  const bool knows_all_before =
+      machine().applied().term == now.term || VOW_INJECTED_BUG(answers_before_own_entry);
   if (!knows_all_before) return;
 
   if (!has_true_time(now.term)) return;
@@ -282,4 +283,4 @@ void NodeCoordinator::check_invariants() const {
   if (leading_) leading_->check_invariants();
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -16,10 +16,10 @@
 
 #include "coordinator/service/coordinator.h"
 #include "coordinator/service/leader.h"
-#include "coordinator/service/types/recent_sagas.h"
 #include "coordinator/service/replica.h"
+#include "coordinator/service/types/recent_sagas.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class Monitor;
 
@@ -172,4 +172,4 @@ class NodeCoordinator final : public Coordinator {
   std::uint64_t disk_worked_at_ms_ = 0;  // no write has waited since before this moment
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

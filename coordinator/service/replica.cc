@@ -1,10 +1,10 @@
 #include "coordinator/service/replica.h"
 
 #include "coordinator/common/base/check.h"
-#include "coordinator/state/machine/snapshot.h"
 #include "coordinator/node/batch.h"
+#include "coordinator/state/machine/snapshot.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 class FrozenState final : public node::StateMachine::Frozen {
@@ -81,4 +81,4 @@ void Replica::applied_to(storage::LogPosition at) {
   if (std::exchange(is_adopted_, false) && on_adopted_) on_adopted_();
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

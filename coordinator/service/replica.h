@@ -3,11 +3,11 @@
 
 #include <functional>
 
-#include "coordinator/state/machine/machine.h"
 #include "coordinator/node/state_machine.h"
 #include "coordinator/raft/options.h"
+#include "coordinator/state/machine/machine.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 // The answer to a command that has changed nothing.
 inline constexpr std::string_view no_effect = "nothing";
@@ -56,4 +56,4 @@ class Replica final : public node::StateMachine {
   Figures figures_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

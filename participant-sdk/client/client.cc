@@ -4,9 +4,9 @@
 
 #include "coordinator/common/base/endpoint.h"
 #include "coordinator/common/types/xid.h"
-#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/client/client_impl.h"
 #include "participant-sdk/support/errors.h"
+#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/transaction/transaction.h"
 
 #include "vow/resource.h"

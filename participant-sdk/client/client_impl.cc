@@ -9,10 +9,10 @@
 
 #include "coordinator/common/base/endpoint.h"
 #include "coordinator/common/types/branch.h"
-#include "participant-sdk/tcc/actions.h"
-#include "participant-sdk/support/scope_exit.h"
 #include "participant-sdk/support/errors.h"
 #include "participant-sdk/support/parallel.h"
+#include "participant-sdk/support/scope_exit.h"
+#include "participant-sdk/tcc/actions.h"
 
 namespace vow::sdk {
 namespace {

@@ -14,14 +14,14 @@
 #include <thread>
 #include <vector>
 
-#include "participant-sdk/transaction/completion_callbacks.h"
-#include "participant-sdk/transaction/deadlock_reporter.h"
+#include "participant-sdk/client/coordinator_session.h"
 #include "participant-sdk/client/recent_branches.h"
 #include "participant-sdk/lock/lease_keeper.h"
-#include "participant-sdk/client/coordinator_session.h"
 #include "participant-sdk/propagation/dedup_cache.h"
 #include "participant-sdk/propagation/shared_branches.h"
 #include "participant-sdk/support/thread_pool.h"
+#include "participant-sdk/transaction/completion_callbacks.h"
+#include "participant-sdk/transaction/deadlock_reporter.h"
 
 #include "vow/client.h"
 #include "vow/resource.h"

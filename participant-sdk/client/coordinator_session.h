@@ -27,9 +27,9 @@
 #include "coordinator/common/base/random.h"
 #include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
+#include "participant-sdk/client/xid_generator.h"
 #include "participant-sdk/support/blocking_call.h"
 #include "participant-sdk/support/clock.h"
-#include "participant-sdk/client/xid_generator.h"
 
 #include "vow/log.h"
 

@@ -3,8 +3,8 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/client/client_impl.h"
+#include "participant-sdk/tcc/actions.h"
 
 namespace vow::sdk {
 

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/client/client_impl.h"
 #include "participant-sdk/support/errors.h"
+#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/transaction/transaction.h"
 
 namespace vow::sdk {

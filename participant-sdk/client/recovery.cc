@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/types/xid.h"
-#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/client/client_impl.h"
+#include "participant-sdk/tcc/actions.h"
 
 namespace vow::sdk {
 namespace {

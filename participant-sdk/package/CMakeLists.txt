@@ -16,7 +16,7 @@ if(Vow_MISSING)
 endif()
 
 # The same objects serve both kinds. Position independent code costs nothing where its names are hidden.
-set(parts vow_sdk vow_rpc_client vow_network vow_thrift_client vow_types vow_base)
+set(parts vow_sdk vow_rpc_client vow_net vow_thrift_client vow_types vow_base)
 set_target_properties(${parts} PROPERTIES
   POSITION_INDEPENDENT_CODE ON
   CXX_VISIBILITY_PRESET hidden

@@ -1,8 +1,8 @@
 // Steps of sagas. One that works in a database takes effect once, whatever is repeated or comes late (actions.h).
 #include <utility>
 
-#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/support/errors.h"
+#include "participant-sdk/tcc/actions.h"
 
 #include "vow/tx.h"
 

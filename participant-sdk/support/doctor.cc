@@ -6,8 +6,8 @@
 
 #include <fmt/ranges.h>
 
-#include "participant-sdk/tcc/schema_check.h"
 #include "participant-sdk/databases/sql/values.h"
+#include "participant-sdk/tcc/schema_check.h"
 
 #include "vow/resource.h"
 

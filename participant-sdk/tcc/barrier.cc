@@ -1,10 +1,10 @@
-#include "vow/record.h"
-
 #include <algorithm>
 #include <array>
 #include <thread>
 
 #include "coordinator/common/types/xid.h"
+
+#include "vow/record.h"
 
 namespace vow::record {
 namespace {

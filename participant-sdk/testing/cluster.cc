@@ -34,10 +34,10 @@ vow::outcome outcome_of(const std::string& state) {
   return is_undone ? vow::outcome::rolled_back : vow::outcome::unknown;
 }
 
-transaction_seen seen(const dispatch::TransactionShown& shown) {
+transaction_seen seen(const services::TransactionShown& shown) {
   transaction_seen one{
       .xid = shown.xid, .state = shown.state, .outcome = outcome_of(shown.state), .branches = {}};
-  for (const dispatch::BranchShown& branch : shown.branches)
+  for (const services::BranchShown& branch : shown.branches)
     one.branches.push_back({branch.resource, branch.standing});
   return one;
 }
@@ -86,15 +86,15 @@ class cluster::inside {
     stage_->advance(time);
     const std::lock_guard lock(mutex_);
     if (coordinator_.is_running())
-      coordinator_.on_loop([](dispatch::NodeCoordinator& coordinator) { coordinator.tick(); });
+      coordinator_.on_loop([](services::NodeCoordinator& coordinator) { coordinator.tick(); });
   }
   template <class Task>
   auto ask(Task task) {
     const std::lock_guard lock(mutex_);
     if (!coordinator_.is_running())
       throw std::logic_error("the cluster is stopped: nobody can say what became of its transactions");
-    std::invoke_result_t<Task, dispatch::NodeCoordinator&> answer;
-    coordinator_.on_loop([&](dispatch::NodeCoordinator& coordinator) { answer = task(coordinator); });
+    std::invoke_result_t<Task, services::NodeCoordinator&> answer;
+    coordinator_.on_loop([&](services::NodeCoordinator& coordinator) { answer = task(coordinator); });
     return answer;
   }
 
@@ -171,18 +171,18 @@ void cluster::settle(std::chrono::milliseconds patience) {
 }
 
 std::vector<transaction_seen> cluster::transactions() const {
-  const auto shown = inside_->ask([](const dispatch::NodeCoordinator& coordinator) {
+  const auto shown = inside_->ask([](const services::NodeCoordinator& coordinator) {
     return coordinator.list({.state = {}, .resource = {}, .limit = shown_max});
   });
   std::vector<transaction_seen> all;
-  for (const dispatch::TransactionShown& each : shown) all.push_back(seen(each));
+  for (const services::TransactionShown& each : shown) all.push_back(seen(each));
   return all;
 }
 
 vow::outcome cluster::outcome(const std::string& xid) const {
   const auto name = txn::parse_xid(xid);
   if (!name) throw std::invalid_argument("'" + xid + "' is no name of a transaction");
-  const txn::Answer answer = inside_->ask([&](dispatch::NodeCoordinator& coordinator) {
+  const txn::Answer answer = inside_->ask([&](services::NodeCoordinator& coordinator) {
     return coordinator.outcome(*name, std::nullopt, txn::Asker::watcher);
   });
   if (answer.verdict == txn::Verdict::committed) return vow::outcome::committed;

@@ -6,8 +6,8 @@
 #include <set>
 
 #include "participant-sdk/client/test_hooks.h"
-#include "participant-sdk/testing/timers.h"
 #include "participant-sdk/testing/faults.h"
+#include "participant-sdk/testing/timers.h"
 #include "participant-sdk/testing/virtual_clock.h"
 
 namespace vow::testing {

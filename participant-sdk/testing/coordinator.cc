@@ -5,15 +5,15 @@
 #include <stdexcept>
 #include <utility>
 
+#include "coordinator/api/thrift/handler.h"
 #include "coordinator/common/base/check.h"
-#include "coordinator/service/coordinator_loop.h"
 #include "coordinator/common/net/server.h"
 #include "coordinator/node/boot.h"
 #include "coordinator/node/disk_thread.h"
-#include "coordinator/api/thrift/handler.h"
-#include "storage/snapshot/file_snapshot_store.h"
+#include "coordinator/service/coordinator_loop.h"
 #include "storage/disk/memory_disk.h"
 #include "storage/log/memory_log_store.h"
+#include "storage/snapshot/file_snapshot_store.h"
 
 namespace vow::testing {
 namespace {
@@ -41,8 +41,8 @@ struct Nowhere final : node::Transport {
   void send(node::PeerMessage) override {}
 };
 
-dispatch::CoordinatorOptions coordinator_options() {
-  dispatch::CoordinatorOptions options;
+services::CoordinatorOptions coordinator_options() {
+  services::CoordinatorOptions options;
   options.leader.transactions.finish_after_ms = 0;  // so that what is finished is soon on record
   return options;
 }
@@ -65,7 +65,7 @@ struct Coordinator::Durable {
 
   Durable() {
     const auto snapshots = or_throw(storage::FileSnapshotStore::open_on(disk));
-    dispatch::Replica first;
+    services::Replica first;
     first.found({cell, 1}, {});
     const auto begun = node::bootstrap(*snapshots, first, {.voters = {self}});
     VOW_CHECK(begun.ok(), "a disk in memory refused a snapshot: {}", begun.error().what);
@@ -105,13 +105,13 @@ struct Coordinator::Running {
   }
 
   Nowhere nowhere;
-  dispatch::Replica replica;
+  services::Replica replica;
   std::unique_ptr<storage::FileSnapshotStore> snapshots;
   raft::Restored restored;
-  dispatch::NodeCoordinator coordinator;
-  dispatch::CoordinatorLoop loop;
+  services::NodeCoordinator coordinator;
+  services::CoordinatorLoop loop;
   node::DiskThread disk;
-  network::Server server;
+  net::Server server;
   std::string address;
 };
 
@@ -130,9 +130,9 @@ void Coordinator::start() {
 
 void Coordinator::stop() { running_.reset(); }
 
-void Coordinator::on_loop(const std::function<void(dispatch::NodeCoordinator&)>& task) {
+void Coordinator::on_loop(const std::function<void(services::NodeCoordinator&)>& task) {
   const auto done = std::make_shared<std::promise<void>>();
-  const bool posted = running_->loop.post([this, done, &task](dispatch::Coordinator&) {
+  const bool posted = running_->loop.post([this, done, &task](services::Coordinator&) {
     task(running_->coordinator);
     done->set_value();
   });

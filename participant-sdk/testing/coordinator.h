@@ -1,10 +1,10 @@
 // A coordinator in this process: a cell of one real node, served on a loopback port, which keeps its log in
 // memory.
 //
-//   threads   vow-node       the loop: consensus, state, coordinator   (dispatch::CoordinatorLoop)
+//   threads   vow-node       the loop: consensus, state, coordinator   (services::CoordinatorLoop)
 //             vow-log        "writes" the log                          (node::DiskThread)
 //             vow-snapshot   likewise snapshots
-//             vow-rpc-0      clients                                   (network::Server)
+//             vow-rpc-0      clients                                   (net::Server)
 #pragma once
 
 #include <functional>
@@ -33,7 +33,7 @@ class Coordinator {
   [[nodiscard]] const std::string& address() const { return address_; }
 
   // Runs `task` on the loop, and returns after that. Call it only while the coordinator runs.
-  void on_loop(const std::function<void(dispatch::NodeCoordinator&)>& task);
+  void on_loop(const std::function<void(services::NodeCoordinator&)>& task);
 
  private:
   struct Durable;

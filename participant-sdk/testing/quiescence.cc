@@ -9,10 +9,10 @@ constexpr const char* states_at_work[] = {"open", "preparing", "deciding", "comm
 
 }  // namespace
 
-std::vector<std::string> unfinished_of(const dispatch::NodeCoordinator& coordinator) {
+std::vector<std::string> unfinished_of(const services::NodeCoordinator& coordinator) {
   std::vector<std::string> left;
   for (const char* const state : states_at_work) {
-    for (const dispatch::TransactionShown& each : coordinator.list({.state = state, .resource = {}})) {
+    for (const services::TransactionShown& each : coordinator.list({.state = state, .resource = {}})) {
       const std::string waits = each.waiting_for.empty() ? "" : "; it waits for " + each.waiting_for;
       left.push_back(fmt::format("transaction {} is {}{}", each.xid, each.state, waits));
     }

@@ -10,7 +10,7 @@
 namespace vow::testing {
 
 // One line of text about each thing that the coordinator has not finished. Call it on the coordinator's loop.
-[[nodiscard]] std::vector<std::string> unfinished_of(const dispatch::NodeCoordinator& coordinator);
+[[nodiscard]] std::vector<std::string> unfinished_of(const services::NodeCoordinator& coordinator);
 // Likewise for the clients and their databases. The clients search these, and end what they find.
 [[nodiscard]] std::vector<std::string> left_with(Stage& clients);
 

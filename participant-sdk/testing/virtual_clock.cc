@@ -20,7 +20,7 @@ std::chrono::milliseconds VirtualClock::aged(std::chrono::milliseconds age) cons
 }
 
 txn::Moment VirtualClock::moment() const {
-  txn::Moment now = dispatch::moment_now();
+  txn::Moment now = services::moment_now();
   const auto ahead = static_cast<std::uint64_t>(ahead_ms_);
   now.monotonic_ms += ahead;
   now.wall_ms += ahead;

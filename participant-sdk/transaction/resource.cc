@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/client/client_impl.h"
 #include "participant-sdk/support/errors.h"
+#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/transaction/transaction.h"
 
 #include "vow/client.h"

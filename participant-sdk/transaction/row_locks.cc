@@ -3,8 +3,8 @@
 #include <stdexcept>
 #include <utility>
 
-#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/support/errors.h"
+#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/transaction/transaction.h"
 
 #include "vow/resource.h"

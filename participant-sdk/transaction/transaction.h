@@ -29,11 +29,11 @@
 #include <tuple>
 #include <vector>
 
-#include "participant-sdk/transaction/completion_callbacks.h"
-#include "participant-sdk/propagation/context.h"
 #include "participant-sdk/client/coordinator_session.h"
-#include "participant-sdk/transaction/call_path.h"
+#include "participant-sdk/propagation/context.h"
 #include "participant-sdk/propagation/shared_branches.h"
+#include "participant-sdk/transaction/call_path.h"
+#include "participant-sdk/transaction/completion_callbacks.h"
 #include "participant-sdk/transaction/wait_tracker.h"
 
 #include "vow/branch.h"

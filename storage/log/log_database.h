@@ -11,8 +11,8 @@
 #include <memory>
 #include <string>
 
-#include "storage/log/commit_witness.h"
 #include "storage/disk/disk.h"
+#include "storage/log/commit_witness.h"
 #include "storage/log/log_record.h"
 #include "storage/log/sqlite_connection.h"
 #include "storage/log/wal_scan.h"

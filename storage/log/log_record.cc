@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/bytes.h"
 #include "coordinator/common/base/checksum.h"
-#include "coordinator/common/base/bug_injection.h"
 
 namespace vow::storage {
 
@@ -56,7 +56,7 @@ Result<StoredRun> open_run(std::uint64_t key, std::string_view record) {
   const std::string_view body = record.substr(0, record.size() - chain_bytes);
   StoredRun run;
   run.chain = ByteReader(record.substr(body.size())).u64();
-  if (run.chain != checksum(body) && !VOW_PLANTED(checksum_ignored))
+  if (run.chain != checksum(body) && !VOW_INJECTED_BUG(checksum_ignored))
     return damaged_run(key, "the checksum differs");
   ByteReader in(body);
   run.previous = in.u64();

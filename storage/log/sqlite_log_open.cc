@@ -58,7 +58,7 @@ Result<std::unique_ptr<SqliteLogStore>> SqliteLogStore::open(const LogPlace& pla
   if (auto done = check_identity(state->identity, identity); !done) return Failure{done.error()};
 
   if (auto done = check_witnessed(witness->last(), *state, scan->size);
-      !done && !VOW_PLANTED(missing_commits_ignored))
+      !done && !VOW_INJECTED_BUG(missing_commits_ignored))
     return Failure{done.error()};
   Result<Statements> statements = prepare(**connection);
   if (!statements) return Failure{statements.error()};

@@ -21,12 +21,12 @@ vow_test(cli
 # Against a cell in the same process.
 vow_test(cli_cell
   SOURCES commands/audit_test.cc commands/history_test.cc inspect/orphans_test.cc inspect/outcome_query_test.cc
-  DEPENDS cli cell_in_process)
+  DEPENDS cli in_process_cluster)
 
 # And against real servers.
 vow_test(cli_servers
   SOURCES inspect/audit_servers_test.cc commands/doctor_servers_test.cc
-  DEPENDS cli cell_in_process postgres_server mysql_server
+  DEPENDS cli in_process_cluster postgres_server mysql_server
   LABELS slow
   SHARDS 2)
 vow_test_runs(cli_servers_test VOW_BUYER buyer)

@@ -11,8 +11,8 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 #include "tests/explore/bug_catalog.h"
 #include "tests/explore/search.h"
 
@@ -25,11 +25,11 @@ namespace {
 class Planted : public ::testing::TestWithParam<Plant> {
  protected:
   Planted() { make_checks_throw(); }
-  ~Planted() override { plant::active = nullptr; }
+  ~Planted() override { bugs::active = nullptr; }
 };
 
 TEST_P(Planted, IsFoundByAShortestWay) {
-  plant::active = GetParam().name;
+  bugs::active = GetParam().name;
   for (const Scope& scope : quick_scopes()) {
     const Explored explored = explore(scope, {});
     if (!explored.finding) continue;
@@ -52,7 +52,7 @@ TEST(PlantedNone, WithoutAMistakeSwitchedOnNothingIsFound) {
 
 // Runs at the root of the repository.
 std::set<std::string> planted_in(const std::string& folder) {
-  const std::regex planted("VOW_PLANTED\\((\\w+)\\)");
+  const std::regex planted("VOW_INJECTED_BUG\\((\\w+)\\)");
   std::set<std::string> names;
   for (const auto& file : std::filesystem::directory_iterator(folder)) {
     if (file.path().extension() != ".cc" && file.path().extension() != ".h") continue;

@@ -1,6 +1,6 @@
 // The replicated log, by what Raft guarantees of it.
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 #include "tests/explore/invariants.h"
 #include "tests/explore/model.h"
 
@@ -59,7 +59,7 @@ void Model::apply_next(World& world, std::uint8_t term) {
 // It has applied all that was committed before, and an entry of its own.
 void Model::elect(World& world, std::uint8_t term) {
   Leading& leader = world.leader(term);
-  const bool too_early = VOW_PLANTED(answers_before_own_entry);
+  const bool too_early = VOW_INJECTED_BUG(answers_before_own_entry);
   if (!too_early) {
     leader.own_entry = 1;
     append(world, {EntryKind::own, term, 0});

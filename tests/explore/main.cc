@@ -13,8 +13,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 #include "tests/explore/bug_catalog.h"
 #include "tests/explore/search.h"
 
@@ -135,7 +135,7 @@ std::string json_of(const std::vector<Explored>& all, std::size_t scopes, const 
 bool plant_bug(const std::string& name) {
   for (const Plant& one : plants()) {
     if (name != one.name) continue;
-    plant::active = one.name;
+    bugs::active = one.name;
     return true;
   }
   fmt::print(stderr, "vow_explore: there is no planted bug '{}': see --list-plants\n", name);

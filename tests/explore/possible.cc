@@ -89,7 +89,7 @@ void Model::possible_for_participants(const World& world, std::vector<Step>& ste
     if (holds != Holds::prepared && holds != Holds::undurable_prepared) continue;
     if (has(world.told_commit, one)) may(StepKind::acts_on_commit);
     if (has(world.told_rollback, one)) may(StepKind::acts_on_rollback);
-    if (VOW_PLANTED(rolls_back_on_timeout)) may(StepKind::acts_on_nothing);
+    if (VOW_INJECTED_BUG(rolls_back_on_timeout)) may(StepKind::acts_on_nothing);
   }
 }
 

@@ -1,8 +1,8 @@
 // What comes of a step.
 #include <fmt/format.h>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 #include "coordinator/state/txn/resolve.h"
 #include "tests/explore/invariants.h"
 #include "tests/explore/model.h"
@@ -117,7 +117,7 @@ void Model::take_as_participant(World& world, Step step) {
       holds = Holds::working;
       break;
     case StepKind::prepares:
-      holds = VOW_PLANTED(votes_before_durable) ? Holds::undurable_prepared : Holds::prepared;
+      holds = VOW_INJECTED_BUG(votes_before_durable) ? Holds::undurable_prepared : Holds::prepared;
       break;
     case StepKind::reads_only:
       holds = Holds::read_only;
@@ -132,7 +132,7 @@ void Model::take_as_participant(World& world, Step step) {
       holds = holds == Holds::undurable_committed ? Holds::committed : Holds::prepared;
       break;
     case StepKind::acts_on_commit:
-      holds = VOW_PLANTED(confirms_before_durable) ? Holds::undurable_committed : Holds::committed;
+      holds = VOW_INJECTED_BUG(confirms_before_durable) ? Holds::undurable_committed : Holds::committed;
       break;
     default:
       holds = Holds::rolled_back;
@@ -210,8 +210,8 @@ void Model::told(World& world, std::uint8_t preparation, Verdict verdict) {
     world.told_commit = static_cast<Set>(world.told_commit | set_of(preparation));
   if (verdict == Verdict::rolled_back)
     world.told_rollback = static_cast<Set>(world.told_rollback | set_of(preparation));
-  const bool believes = (VOW_PLANTED(rolls_back_on_overloaded) && verdict == Verdict::overloaded) ||
-                        (VOW_PLANTED(rolls_back_on_pending) && verdict == Verdict::pending);
+  const bool believes = (VOW_INJECTED_BUG(rolls_back_on_overloaded) && verdict == Verdict::overloaded) ||
+                        (VOW_INJECTED_BUG(rolls_back_on_pending) && verdict == Verdict::pending);
   if (believes && world.holds[preparation] == Holds::prepared) world.holds[preparation] = Holds::rolled_back;
 }
 

@@ -23,7 +23,7 @@ class HistorySearch : public ::testing::Test {
   void rolled_back(std::uint32_t sequence, const std::string& name, const std::string& why) {
     const std::uint64_t at_ms = began_ms + sequence;
     append(others_, {Kind::rollback, at_ms,
-                     bytes_of(dispatch::RecentTransactions::Ended{
+                     bytes_of(services::RecentTransactions::Ended{
                          .xid = xid_of(sequence),
                          .answer = {txn::Verdict::rolled_back, txn::Reason::asked},
                          .at_ms = at_ms,
@@ -49,7 +49,7 @@ class HistorySearch : public ::testing::Test {
     const std::uint64_t at_ms = began_ms + sequence + 10;
     append(others_,
            {Kind::saga, at_ms,
-            bytes_of(dispatch::RecentSagas::Ended{{{xid_of(sequence), 0}, std::move(saga)}, at_ms})});
+            bytes_of(services::RecentSagas::Ended{{{xid_of(sequence), 0}, std::move(saga)}, at_ms})});
   }
 
   // What is found, as the numbers of transactions and sagas.

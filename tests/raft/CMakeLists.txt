@@ -6,6 +6,6 @@ vow_test(raft_script
   SOURCES script.cc script_test.cc script_world.cc
   DEPENDS raft)
 
-vow_test(raft_script_planted
+vow_test(raft_script_injected
   SOURCES script.cc injected_bugs_test.cc script_world.cc
-  DEPENDS raft_planted)
+  DEPENDS raft_injected)

@@ -30,9 +30,9 @@ std::string read(const std::string& name) {
 TEST_P(PlantedScript, IsNoticed) {
   const std::string written = read(GetParam().script);
   ASSERT_EQ(run_script(written), written) << "it must pass while the bug is off";
-  plant::active = GetParam().bug;
+  bugs::active = GetParam().bug;
   const std::string happened = run_script(written);
-  plant::active = nullptr;
+  bugs::active = nullptr;
   EXPECT_NE(happened, written);
 }
 

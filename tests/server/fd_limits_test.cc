@@ -50,15 +50,15 @@ class NodeWithoutFiles : public ::testing::Test {
     EXPECT_TRUE(eventually([&] { return on_loop<bool>([](auto& c, auto tell) { tell(c.is_leading()); }); }));
   }
   template <class Answer>
-  Answer on_loop(std::function<void(dispatch::Coordinator&, std::function<void(Answer)>)> ask) {
+  Answer on_loop(std::function<void(services::Coordinator&, std::function<void(Answer)>)> ask) {
     const auto answer = std::make_shared<std::promise<Answer>>();
-    EXPECT_TRUE(node_->loop().post([=](dispatch::Coordinator& coordinator) {
+    EXPECT_TRUE(node_->loop().post([=](services::Coordinator& coordinator) {
       ask(coordinator, [answer](Answer told) { answer->set_value(std::move(told)); });
     }));
     return answer->get_future().get();
   }
   txn::Verdict commit_one() {
-    return on_loop<txn::Verdict>([](dispatch::Coordinator& coordinator, auto tell) {
+    return on_loop<txn::Verdict>([](services::Coordinator& coordinator, auto tell) {
       const txn::Xid xid = coordinator.begin(60)->xid;
       const txn::Preparation preparation{*txn::BranchName::from("a"), txn::Nonce(1)};
       (void)coordinator.vote({xid, preparation, "stock", txn::Ballot::prepared, {}, 0});

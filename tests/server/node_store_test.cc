@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/service/replica.h"
 #include "coordinator/node/boot.h"
+#include "coordinator/service/replica.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::server {
@@ -25,7 +25,7 @@ class NodeStoreTest : public ::testing::Test {
   static raft::Configuration alone(NodeId node) { return {.voters = {node}}; }
 
   testing::TemporaryDirectory folder;
-  dispatch::Replica replica;
+  services::Replica replica;
 };
 
 TEST_F(NodeStoreTest, ANewDirectoryDrawsAnIdAndKeepsIt) {
@@ -57,7 +57,7 @@ TEST_F(NodeStoreTest, WhatBeganIsFoundAgain) {
   EXPECT_EQ(store->identity().cell, 7u);
   EXPECT_EQ(store->identity().incarnation, 3u);
   ASSERT_TRUE(store->open_log().ok());
-  dispatch::Replica restored;
+  services::Replica restored;
   const auto found = node::recover(store->log(), store->snapshots(), restored);
   ASSERT_TRUE(found.ok()) << found.error().what;
   EXPECT_EQ(found->configuration, alone(store->identity().node));

@@ -4,13 +4,13 @@ vow_test(delivery OPTIMIZED
     delivery/model_test.cc delivery/delivery_test.cc delivery/model.cc
   DEPENDS delivery)
 
-vow_test(delivery_planted
+vow_test(delivery_injected
   SOURCES delivery/injected_bugs_test.cc delivery/model.cc
-  DEPENDS delivery_planted)
+  DEPENDS delivery_injected)
 
 vow_test(coordinator
   SOURCES
     txn/deadlock_detector_test.cc recent_transactions_test.cc leader_test.cc limits_test.cc node_coordinator_test.cc records_test.cc replica_test.cc saga/saga_service_test.cc
     saga/dynamic_sagas_test.cc txn/txn_view_test.cc status/status_test.cc time_test.cc lock/lock_manager_test.cc txn/outcome_waiters_test.cc
-  DEPENDS dispatch test_support
+  DEPENDS service test_support
   LABELS asan)

@@ -9,7 +9,7 @@
 #include "coordinator/service/node_coordinator.h"
 #include "tests/service/single_node.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 using txn::Verdict;
 
@@ -83,4 +83,4 @@ class NodeCoordinatorTest : public ::testing::Test {
   std::vector<txn::Answer> answers;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

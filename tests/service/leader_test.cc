@@ -3,7 +3,7 @@
 #include "coordinator/state/machine/command.h"
 #include "tests/service/coordinator_fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 TEST_F(NodeCoordinatorTest, ARestartRollsBackWhatWasOpenAndResumesWhatWasDecided) {
@@ -179,4 +179,4 @@ TEST_F(NodeCoordinatorTest, TheClockOfATermDoesNotGoBackBehindTheLog) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

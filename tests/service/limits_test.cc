@@ -2,7 +2,7 @@
 #include "coordinator/service/status/diagnostics.h"
 #include "tests/service/coordinator_fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 class ANodeForFewResources : public NodeCoordinatorTest {
@@ -120,4 +120,4 @@ TEST(ALimit, ThatComesAndGoesIsToldOfOnceUntilItHasBeenAwayForAMinute) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -1,7 +1,7 @@
 // What a coordinator answers to those who commit and roll back, and when.
 #include "tests/service/coordinator_fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 TEST_F(NodeCoordinatorTest, ACommitIsAnsweredOnceItsDecisionIsDurable) {
@@ -146,4 +146,4 @@ TEST_F(NodeCoordinatorTest, DeadlocksAreFoundThroughBranchesThatHaveVoted) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

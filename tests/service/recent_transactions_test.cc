@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 txn::Xid xid_of(std::uint32_t sequence) {
@@ -72,4 +72,4 @@ TEST(RecentTransactions, TakesTheLaterOfTwoWordsOnOneTransaction) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -2,7 +2,7 @@
 #include "coordinator/common/base/limits.h"
 #include "tests/service/coordinator_fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 TEST_F(NodeCoordinatorTest, AFinishedDecisionIsDroppedAfterItsGraceAndStaysCommitted) {
@@ -121,4 +121,4 @@ TEST_F(NodeCoordinatorTest, AbortsAndReadersCostNoRecord) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

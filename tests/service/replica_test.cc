@@ -4,7 +4,7 @@
 
 #include "coordinator/node/batch.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using machine::Describe;
@@ -54,4 +54,4 @@ TEST(Replica, SaysUpToWhereASnapshotHasTakenIt) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

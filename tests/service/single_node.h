@@ -8,13 +8,13 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/service/node_coordinator.h"
 #include "coordinator/node/boot.h"
-#include "storage/snapshot/file_snapshot_store.h"
+#include "coordinator/service/node_coordinator.h"
 #include "storage/log/memory_log_store.h"
+#include "storage/snapshot/file_snapshot_store.h"
 #include "tests/support/faulty_disk.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class LoneNode final : private node::Transport, private node::Disk {
  public:
@@ -124,4 +124,4 @@ class LoneNode final : private node::Transport, private node::Disk {
   std::optional<NodeId> absent_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

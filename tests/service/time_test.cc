@@ -3,7 +3,7 @@
 
 #include "tests/service/single_node.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 constexpr std::int64_t year_ms = std::int64_t{365} * 24 * 3'600 * 1'000;
@@ -80,4 +80,4 @@ TEST_F(Time, InWhichNoTransactionCanBeginIsWaitedOut) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

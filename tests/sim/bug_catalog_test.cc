@@ -14,7 +14,7 @@ namespace {
 
 // Runs at the root of the repository.
 std::set<std::string> planted_in(const std::string& folder) {
-  const std::regex planted("VOW_PLANTED\\((\\w+)\\)");
+  const std::regex planted("VOW_INJECTED_BUG\\((\\w+)\\)");
   std::set<std::string> names;
   for (const auto& file : std::filesystem::recursive_directory_iterator(folder)) {
     if (file.path().extension() != ".cc" && file.path().extension() != ".h") continue;

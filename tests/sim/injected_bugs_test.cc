@@ -58,11 +58,11 @@ std::uint64_t search_begins_at(std::string_view plant) {
 
 class Planted : public ::testing::TestWithParam<Plant> {
  protected:
-  ~Planted() override { plant::active = nullptr; }
+  ~Planted() override { bugs::active = nullptr; }
 };
 
 TEST_P(Planted, IsCaught) {
-  plant::active = GetParam().name;
+  bugs::active = GetParam().name;
   std::uint64_t tried = 0;
   bool caught = false;
   constexpr std::uint64_t first = 1'000'000;

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 #include "tests/sim/arguments.h"
 #include "tests/sim/bug_catalog.h"
 #include "tests/sim/report.h"
@@ -159,7 +159,7 @@ int list_plants() {
 bool plant_bug(Arguments& arguments) {
   for (const Plant& plant : plants()) {
     if (arguments.plant != plant.name) continue;
-    plant::active = plant.name;
+    bugs::active = plant.name;
     if (!arguments.restrictions.kind) arguments.restrictions.kind = plant.world();
     return true;
   }

@@ -6,7 +6,7 @@
 namespace vow::sim {
 
 std::unique_ptr<Scenario> make_scenario(World& world) {
-  if (world.options.kind == Kind::cell) return std::make_unique<cell::CellScenario>(world);
+  if (world.options.kind == Kind::cell) return std::make_unique<coordinator::CellScenario>(world);
   return std::make_unique<RegisterScenario>(world);
 }
 

@@ -11,7 +11,7 @@ vow_test(snapshot OPTIMIZED
 
 vow_test(snapshot_plants
   SOURCES snapshot/snapshot_crashes.cc snapshot/injected_bugs_test.cc snapshot/snapshot_samples.cc
-  DEPENDS storage_planted test_support_planted)
+  DEPENDS storage_injected test_support_injected)
 vow_test(storage_decay OPTIMIZED
   SOURCES log/bit_flip_test.cc log/log_model.cc log/sqlite_medium.cc
   DEPENDS storage test_support

@@ -9,7 +9,7 @@ vow_test(faulty_disk
   DEPENDS test_support)
 
 # A cell of real nodes in the program that uses it.
-vow_library(cell_in_process SOURCES in_process_cluster.cc DEPENDS cli server)
+vow_library(in_process_cluster SOURCES in_process_cluster.cc DEPENDS cli server)
 
 # A PostgreSQL server of a test's own.
 pkg_check_modules(libpqxx REQUIRED IMPORTED_TARGET libpqxx)

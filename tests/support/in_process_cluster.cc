@@ -23,8 +23,8 @@ constexpr auto patience = 30s;
 
 Endpoint loopback(std::uint16_t port) { return {"127.0.0.1", port}; }
 
-double value_of(const std::vector<dispatch::Metric>& metrics, const std::string& name) {
-  for (const dispatch::Metric& metric : metrics) {
+double value_of(const std::vector<services::Metric>& metrics, const std::string& name) {
+  for (const services::Metric& metric : metrics) {
     if (metric.name == name) return metric.value;
   }
   return 0;
@@ -83,7 +83,7 @@ server::NodeProcess& CellInProcess::leader() {
       std::promise<bool> leads;
       auto answer = leads.get_future();
       const bool posted = node->loop().post(
-          [&](dispatch::Coordinator& coordinator) { leads.set_value(coordinator.is_leading()); });
+          [&](services::Coordinator& coordinator) { leads.set_value(coordinator.is_leading()); });
       if (posted && answer.get()) return *node;
     }
     std::this_thread::sleep_for(1ms);
@@ -118,10 +118,10 @@ double CellInProcess::restart_ms() {
   return std::chrono::duration<double, std::milli>(Clock::now() - begin).count();
 }
 
-void CellInProcess::on_loop(const std::function<void(dispatch::Coordinator&)>& task) {
+void CellInProcess::on_loop(const std::function<void(services::Coordinator&)>& task) {
   std::promise<void> done;
   auto finished = done.get_future();
-  if (!leader().loop().post([&](dispatch::Coordinator& coordinator) {
+  if (!leader().loop().post([&](services::Coordinator& coordinator) {
         task(coordinator);
         done.set_value();
       })) {
@@ -132,7 +132,7 @@ void CellInProcess::on_loop(const std::function<void(dispatch::Coordinator&)>& t
 
 CellInProcess::Figures CellInProcess::figures() {
   Figures figures;
-  on_loop([&](dispatch::Coordinator& coordinator) {
+  on_loop([&](services::Coordinator& coordinator) {
     const auto metrics = coordinator.metrics();
     const auto number = [&](const char* name) { return static_cast<std::uint64_t>(value_of(metrics, name)); };
     figures.records = number("vow_records_applied_total");

@@ -45,7 +45,7 @@ class CellInProcess {
   };
   [[nodiscard]] Figures figures();
   // Runs `task` on the leader's loop and waits for it.
-  void on_loop(const std::function<void(dispatch::Coordinator&)>& task);
+  void on_loop(const std::function<void(services::Coordinator&)>& task);
 
  private:
   [[nodiscard]] server::ServeConfig config_of(std::size_t nth) const;

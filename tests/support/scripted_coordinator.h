@@ -14,122 +14,122 @@
 namespace vow::testing {
 
 // What a test does not script is answered with `taken`, or an empty success.
-class ScriptedCoordinator : public dispatch::Coordinator {
+class ScriptedCoordinator : public services::Coordinator {
  public:
-  using Problem = dispatch::Problem;
+  using Problem = services::Problem;
 
-  std::function<Result<dispatch::SessionOpened, Problem>(const dispatch::OpenSession&)> on_open_session =
-      [](const auto&) { return dispatch::SessionOpened{}; };
+  std::function<Result<services::SessionOpened, Problem>(const services::OpenSession&)> on_open_session =
+      [](const auto&) { return services::SessionOpened{}; };
   std::function<void(txn::SessionNumber)> on_close_session = [](auto) {};
   std::function<void(txn::SessionNumber, std::uint64_t)> on_cut_off = [](auto, auto) {};
-  std::function<void(const dispatch::Poll&, dispatch::PollDone)> on_poll = [](const auto&, auto done) {
-    done(dispatch::Polled{});
+  std::function<void(const services::Poll&, services::PollDone)> on_poll = [](const auto&, auto done) {
+    done(services::Polled{});
   };
-  std::function<void(txn::SessionNumber, const dispatch::Report&)> on_report = [](auto, const auto&) {};
-  std::function<Result<dispatch::Begun, Problem>(std::uint32_t)> on_begin = [](auto) {
-    return dispatch::Begun{};
+  std::function<void(txn::SessionNumber, const services::Report&)> on_report = [](auto, const auto&) {};
+  std::function<Result<services::Begun, Problem>(std::uint32_t)> on_begin = [](auto) {
+    return services::Begun{};
   };
   std::function<txn::Answer(const txn::Enlistment&)> on_enlist = [](const auto&) { return taken(); };
   std::function<txn::Answer(const txn::Vote&)> on_vote = [](const auto&) { return taken(); };
-  std::function<void(dispatch::Commit, dispatch::AnswerDone)> on_commit = [](auto, auto done) {
+  std::function<void(services::Commit, services::AnswerDone)> on_commit = [](auto, auto done) {
     done({txn::Verdict::committed});
   };
-  std::function<void(const txn::Xid&, std::uint32_t, dispatch::AnswerDone)> on_rollback =
+  std::function<void(const txn::Xid&, std::uint32_t, services::AnswerDone)> on_rollback =
       [](const auto&, auto, auto done) {
         done({txn::Verdict::rolled_back, txn::Reason::asked});
       };
   std::function<txn::Answer(const txn::Xid&, const std::optional<txn::Preparation>&, txn::Asker)> on_outcome =
       [](const auto&, const auto&, auto) { return txn::Answer{txn::Verdict::open}; };
-  dispatch::MemberAddresses leader_at;
+  services::MemberAddresses leader_at;
 
   static txn::Answer taken() { return {txn::Verdict::taken}; }
 
-  Result<dispatch::SessionOpened, Problem> open_session(const dispatch::OpenSession& request) override {
+  Result<services::SessionOpened, Problem> open_session(const services::OpenSession& request) override {
     return on_open_session(request);
   }
   void close_session(txn::SessionNumber session) override { on_close_session(session); }
   void cut_off(txn::SessionNumber session, std::uint64_t over) override { on_cut_off(session, over); }
-  void poll(const dispatch::Poll& poll, dispatch::PollDone done) override { on_poll(poll, std::move(done)); }
-  void report(txn::SessionNumber session, const dispatch::Report& report) override {
+  void poll(const services::Poll& poll, services::PollDone done) override { on_poll(poll, std::move(done)); }
+  void report(txn::SessionNumber session, const services::Report& report) override {
     on_report(session, report);
   }
   Result<wire::Sagas, Problem> running(const wire::Sagas& among) const override { return among; }
   Result<wire::Deadlocks, Problem> find_deadlocks(txn::SessionNumber, std::vector<wire::Wait>) override {
     return wire::Deadlocks();
   }
-  void add_step(sagas::AddStep, std::uint32_t, dispatch::SagaStandsDone done) override {
-    done(dispatch::SagaStands());
+  void add_step(sagas::AddStep, std::uint32_t, services::SagaStandsDone done) override {
+    done(services::SagaStands());
   }
-  void end_saga(const sagas::SagaId&, std::optional<std::string>, dispatch::SagaStandsDone done) override {
-    done(dispatch::SagaStands());
+  void end_saga(const sagas::SagaId&, std::optional<std::string>, services::SagaStandsDone done) override {
+    done(services::SagaStands());
   }
-  void await_saga(const sagas::SagaId&, std::uint32_t, dispatch::SagaStandsDone done) override {
-    done(dispatch::SagaStands());
+  void await_saga(const sagas::SagaId&, std::uint32_t, services::SagaStandsDone done) override {
+    done(services::SagaStands());
   }
-  void open_lease(const wire::OpenLease&, dispatch::Done<wire::Lease> done) override { done(wire::Lease()); }
-  void renew_lease(const wire::OfLease&, dispatch::Done<wire::Lease> done) override { done(wire::Lease()); }
-  void close_lease(const wire::OfLease&, dispatch::Done<wire::Done> done) override { done(wire::Done()); }
-  void acquire_lock(const wire::AcquireLock&, dispatch::Done<wire::LockAnswer> done) override {
+  void open_lease(const wire::OpenLease&, services::Done<wire::Lease> done) override { done(wire::Lease()); }
+  void renew_lease(const wire::OfLease&, services::Done<wire::Lease> done) override { done(wire::Lease()); }
+  void close_lease(const wire::OfLease&, services::Done<wire::Done> done) override { done(wire::Done()); }
+  void acquire_lock(const wire::AcquireLock&, services::Done<wire::LockAnswer> done) override {
     done(wire::LockAnswer());
   }
-  void release_lock(const wire::ReleaseLock&, dispatch::Done<wire::Done> done) override {
+  void release_lock(const wire::ReleaseLock&, services::Done<wire::Done> done) override {
     done(wire::Done());
   }
-  void revoke_lock(const wire::RevokeLock&, dispatch::Done<wire::Done> done) override { done(wire::Done()); }
+  void revoke_lock(const wire::RevokeLock&, services::Done<wire::Done> done) override { done(wire::Done()); }
   std::vector<wire::LockShown> list_locks(const wire::ListLocks&) const override { return {}; }
-  Result<dispatch::Begun, Problem> begin(std::uint32_t timeout_s) override { return on_begin(timeout_s); }
+  Result<services::Begun, Problem> begin(std::uint32_t timeout_s) override { return on_begin(timeout_s); }
   txn::Answer enlist(const txn::Enlistment& enlistment) override { return on_enlist(enlistment); }
   txn::Answer vote(const txn::Vote& vote) override { return on_vote(vote); }
-  void commit(dispatch::Commit commit, dispatch::AnswerDone done) override {
+  void commit(services::Commit commit, services::AnswerDone done) override {
     on_commit(std::move(commit), std::move(done));
   }
-  void rollback(dispatch::Rollback rollback, dispatch::AnswerDone done) override {
+  void rollback(services::Rollback rollback, services::AnswerDone done) override {
     on_rollback(rollback.xid, rollback.wait_finished_ms, std::move(done));
   }
   txn::Answer outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of,
                       txn::Asker asker) override {
     return on_outcome(xid, of, asker);
   }
-  dispatch::MemberAddresses leader() const override { return leader_at; }
+  services::MemberAddresses leader() const override { return leader_at; }
 
   // What people are shown, and operators do: for who overrides it.
-  std::vector<dispatch::TransactionShown> list(const dispatch::TransactionFilter&) const override {
+  std::vector<services::TransactionShown> list(const services::TransactionFilter&) const override {
     return {};
   }
-  std::optional<dispatch::TransactionShown> show(const txn::Xid&) const override { return {}; }
-  std::vector<dispatch::SagaShown> sagas(const dispatch::SagaFilter&) const override { return {}; }
-  std::optional<dispatch::SagaShown> show(const sagas::SagaId& saga) const override {
-    dispatch::SagaShown shown;
+  std::optional<services::TransactionShown> show(const txn::Xid&) const override { return {}; }
+  std::vector<services::SagaShown> sagas(const services::SagaFilter&) const override { return {}; }
+  std::optional<services::SagaShown> show(const sagas::SagaId& saga) const override {
+    services::SagaShown shown;
     shown.saga = to_string(saga);
     return shown;
   }
-  void search(const wire::SearchHistory&, dispatch::HistoryDone done) override { done(wire::History()); }
-  std::vector<dispatch::SessionShown> sessions() const override { return {}; }
-  std::vector<dispatch::ResourceShown> resources() const override { return {}; }
+  void search(const wire::SearchHistory&, services::HistoryDone done) override { done(wire::History()); }
+  std::vector<services::SessionShown> sessions() const override { return {}; }
+  std::vector<services::ResourceShown> resources() const override { return {}; }
   const node::Node& node() const override {
     check_failed(__FILE__, __LINE__, "node()", "there is none behind a scripted coordinator");
   }
   bool is_leading() const override { return true; }
-  std::map<NodeId, dispatch::MemberAddresses> members() const override { return {}; }
-  void status(const wire::AwaitStatus&, dispatch::Done<wire::Status> done) override { done(wire::Status()); }
+  std::map<NodeId, services::MemberAddresses> members() const override { return {}; }
+  void status(const wire::AwaitStatus&, services::Done<wire::Status> done) override { done(wire::Status()); }
   wire::Samples samples(const wire::ListSamples&) const override { return {}; }
-  std::vector<dispatch::Metric> metrics() const override { return {}; }
-  std::vector<dispatch::Check> checks() const override { return {}; }
+  std::vector<services::Metric> metrics() const override { return {}; }
+  std::vector<services::Check> checks() const override { return {}; }
   Result<void, Problem> retry(const txn::Xid&) override { return {}; }
-  void force(const txn::Xid&, txn::BranchName, bool, dispatch::OperatorWord, ForceDone done) override {
+  void force(const txn::Xid&, txn::BranchName, bool, services::OperatorWord, ForceDone done) override {
     done({});
   }
   Result<void, Problem> retry(const sagas::SagaId&) override { return {}; }
   void act(const sagas::SagaId&, sagas::Act, const std::string&, ForceDone done) override { done({}); }
-  void add_member(NodeId, dispatch::MemberAddresses, ForceDone done) override { done({}); }
+  void add_member(NodeId, services::MemberAddresses, ForceDone done) override { done({}); }
   void promote_member(NodeId, ForceDone done) override { done({}); }
   void remove_member(NodeId, ForceDone done) override { done({}); }
   Result<void, Problem> transfer_leadership(NodeId) override { return {}; }
 };
 
-class ThreadLoop final : public dispatch::Loop {
+class ThreadLoop final : public services::Loop {
  public:
-  explicit ThreadLoop(dispatch::Coordinator& coordinator, std::size_t tasks_max = 65'536)
+  explicit ThreadLoop(services::Coordinator& coordinator, std::size_t tasks_max = 65'536)
       : coordinator_(coordinator), tasks_max_(tasks_max) {}
   ~ThreadLoop() override { stop(); }
 
@@ -144,7 +144,7 @@ class ThreadLoop final : public dispatch::Loop {
     wake_.notify_one();
     if (thread_.joinable()) thread_.join();
   }
-  bool post(std::function<void(dispatch::Coordinator&)> task) override {
+  bool post(std::function<void(services::Coordinator&)> task) override {
     const std::lock_guard lock(mutex_);
     if (stopping_ || tasks_.size() >= tasks_max_) return false;
     tasks_.push_back(std::move(task));
@@ -159,7 +159,7 @@ class ThreadLoop final : public dispatch::Loop {
 
  private:
   void run() {
-    std::vector<std::function<void(dispatch::Coordinator&)>> tasks;
+    std::vector<std::function<void(services::Coordinator&)>> tasks;
     while (true) {
       {
         std::unique_lock lock(mutex_);
@@ -174,12 +174,12 @@ class ThreadLoop final : public dispatch::Loop {
     }
   }
 
-  dispatch::Coordinator& coordinator_;
+  services::Coordinator& coordinator_;
   const std::size_t tasks_max_;
   std::vector<std::function<void()>> hooks_;  // the thread's own, once it runs
   mutable std::mutex mutex_;                  // guards what follows
   std::condition_variable wake_;
-  std::vector<std::function<void(dispatch::Coordinator&)>> tasks_;
+  std::vector<std::function<void(services::Coordinator&)>> tasks_;
   std::size_t tasks_run_ = 0;
   bool stopping_ = false;
   std::thread thread_;

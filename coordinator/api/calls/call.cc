@@ -2,17 +2,17 @@
 
 #include <utility>
 
-namespace vow::calls {
+namespace vow::api {
 
-using Code = dispatch::Problem::Code;
+using Code = services::Problem::Code;
 
-void Call::carry_out(dispatch::Coordinator& coordinator, std::function<void()> done) {
+void Call::carry_out(services::Coordinator& coordinator, std::function<void()> done) {
   done_ = std::move(done);
   for (std::size_t nth = 0; nth < requests_; ++nth)
     if (!problems_.contains(nth)) ask(coordinator, nth);
 }
 
-void Call::settle(const dispatch::Coordinator& at, std::size_t nth, const dispatch::Problem* problem) {
+void Call::settle(const services::Coordinator& at, std::size_t nth, const services::Problem* problem) {
   if (problem != nullptr) {
     wire::Problem& told = problems_[nth];
     told.code = static_cast<wire::ProblemCode::type>(problem->code);
@@ -62,4 +62,4 @@ wire::Answer Call::verdict(std::size_t nth, const txn::Answer& answer) const {
   return told;
 }
 
-}  // namespace vow::calls
+}  // namespace vow::api

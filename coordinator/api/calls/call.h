@@ -12,12 +12,12 @@
 #include <string>
 #include <unordered_map>
 
-#include "coordinator/common/base/call_id.h"
 #include "coordinator/api/calls/contract.h"
-#include "coordinator/service/coordinator.h"
+#include "coordinator/common/base/call_id.h"
 #include "coordinator/common/json/json.h"
+#include "coordinator/service/coordinator.h"
 
-namespace vow::calls {
+namespace vow::api {
 
 using Protocol = apache::thrift::protocol::TProtocol;
 
@@ -31,7 +31,7 @@ class Call : public std::enable_shared_from_this<Call> {
   // The coordinator need not be asked: the request was wrong, or asks for nothing.
   [[nodiscard]] bool is_answered() const { return unanswered_ == 0; }
   // To be called once, on the loop. `done` is called there exactly once, immediately or later.
-  void carry_out(dispatch::Coordinator& coordinator, std::function<void()> done);
+  void carry_out(services::Coordinator& coordinator, std::function<void()> done);
   // To be called instead of carry_out().
   void refuse(wire::ProblemCode::type code, const std::string& why);
 
@@ -46,13 +46,13 @@ class Call : public std::enable_shared_from_this<Call> {
   const Method& method;
   std::chrono::milliseconds wait{0};  // how long the request asks to wait for its answer
   std::string act;                    // of an operator, for the log: "force by ann (disk lost)"
-  dispatch::Poll* poll = nullptr;     // the request, if it is one; for the thread that has read it
+  services::Poll* poll = nullptr;     // the request, if it is one; for the thread that has read it
   CallId id;                          // for the server of the connection: where the call came from
 
  protected:
   // Passes one request to its handler. When that answers, at once or later, settle() is called once.
-  virtual void ask(dispatch::Coordinator& at, std::size_t nth) = 0;
-  void settle(const dispatch::Coordinator& at, std::size_t nth, const dispatch::Problem* problem);
+  virtual void ask(services::Coordinator& at, std::size_t nth) = 0;
+  void settle(const services::Coordinator& at, std::size_t nth, const services::Problem* problem);
   void refuse(std::size_t nth, wire::ProblemCode::type code, const std::string& why);
   // For calls that report problems by a verdict.
   [[nodiscard]] wire::Answer verdict(std::size_t nth, const txn::Answer& answer) const;
@@ -74,4 +74,4 @@ struct Entry {
 // Has an entry for each method of the interface file, under the method's name.
 [[nodiscard]] const std::unordered_map<std::string_view, Entry>& all_calls();
 
-}  // namespace vow::calls
+}  // namespace vow::api

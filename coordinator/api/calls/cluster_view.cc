@@ -1,8 +1,8 @@
 #include "coordinator/api/calls/cluster_view.h"
 
-namespace vow::calls {
+namespace vow::api {
 
-using dispatch::number;
+using services::number;
 
 namespace {
 
@@ -14,7 +14,7 @@ std::string role_of(NodeId node, const raft::Status& status) {
 
 }  // namespace
 
-wire::Cluster view_cluster(const dispatch::Coordinator& coordinator) {
+wire::Cluster view_cluster(const services::Coordinator& coordinator) {
   const NodeId self = coordinator.node().self();
   const raft::Status status = coordinator.node().raft().status();
   wire::Cluster cluster;
@@ -46,9 +46,9 @@ wire::Cluster view_cluster(const dispatch::Coordinator& coordinator) {
   return cluster;
 }
 
-Result<wire::Versions, dispatch::Problem> view_versions(const dispatch::Coordinator& at) {
+Result<wire::Versions, services::Problem> view_versions(const services::Coordinator& at) {
   if (!at.is_leading())
-    return Failure{dispatch::Problem{.code = dispatch::Problem::Code::ask_leader,
+    return Failure{services::Problem{.code = services::Problem::Code::ask_leader,
                                      .what = "only the leader knows which records others understand",
                                      .leader = at.leader().client}};
   wire::Versions all;
@@ -63,4 +63,4 @@ Result<wire::Versions, dispatch::Problem> view_versions(const dispatch::Coordina
   return all;
 }
 
-}  // namespace vow::calls
+}  // namespace vow::api

@@ -3,11 +3,11 @@
 
 #include "coordinator/service/coordinator.h"
 
-namespace vow::calls {
+namespace vow::api {
 
 // On the loop.
-[[nodiscard]] wire::Cluster view_cluster(const dispatch::Coordinator& coordinator);
+[[nodiscard]] wire::Cluster view_cluster(const services::Coordinator& coordinator);
 // Which records each member understands.
-[[nodiscard]] Result<wire::Versions, dispatch::Problem> view_versions(const dispatch::Coordinator& at);
+[[nodiscard]] Result<wire::Versions, services::Problem> view_versions(const services::Coordinator& at);
 
-}  // namespace vow::calls
+}  // namespace vow::api

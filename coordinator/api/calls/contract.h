@@ -16,7 +16,7 @@
 
 #include "thrift/gen/client/client_types.h"
 
-namespace vow::calls {
+namespace vow::api {
 
 struct Field {
   std::string_view name;
@@ -55,4 +55,4 @@ constexpr bool is_list = false;
 template <class T>
 constexpr bool is_list<std::vector<T>> = true;
 
-}  // namespace vow::calls
+}  // namespace vow::api

@@ -5,13 +5,13 @@
 #include "thrift/gen/client/Coordinator.h"
 #include "thrift/gen/client/calls.h"
 
-namespace vow::calls {
+namespace vow::api {
 namespace {
 
-using dispatch::Coordinator;
-using dispatch::Done;
-using dispatch::number;
-using dispatch::Problem;
+using services::Coordinator;
+using services::Done;
+using services::number;
+using services::Problem;
 using ActDone = Coordinator::ForceDone;
 
 NodeId node_in(const std::string& text) { return NodeId(std::stoull(text)); }
@@ -37,7 +37,7 @@ constexpr auto ping = nullptr;
 // --- sessions
 
 Result<wire::SessionOpened, Problem> open_session(Coordinator& at, const wire::OpenSession& request) {
-  dispatch::OpenSession open{request.process, {}, static_cast<std::uint64_t>(request.owner)};
+  services::OpenSession open{request.process, {}, static_cast<std::uint64_t>(request.owner)};
   for (const wire::Served& each : request.serves)
     open.serves.push_back({each.resource, static_cast<std::uint32_t>(each.weight)});
   for (const std::string& step : request.steps) open.serves.push_back({.resource = step});
@@ -59,7 +59,7 @@ wire::Done close_session(Coordinator& at, const wire::CloseSession& request) {
 }
 constexpr auto poll = &Coordinator::poll;
 wire::Done report(Coordinator& at, const Reports& request) {
-  for (const dispatch::Report& each : request.reports) at.report(request.session, each);
+  for (const services::Report& each : request.reports) at.report(request.session, each);
   return {};
 }
 auto find_deadlocks(Coordinator& at, wire::Waits request) {
@@ -213,4 +213,4 @@ const std::unordered_map<std::string_view, Entry>& all_calls() {
   return all;
 }
 
-}  // namespace vow::calls
+}  // namespace vow::api

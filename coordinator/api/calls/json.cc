@@ -7,7 +7,7 @@
 
 #include "coordinator/common/base/strings.h"
 
-namespace vow::calls {
+namespace vow::api {
 namespace {
 
 template <class T>
@@ -81,4 +81,4 @@ std::string text_as_json(const Field& field, const std::string& text) {
   return value ? json::print(*value) : Poco::toJSON(as_utf8(text), Poco::JSON_WRAP_STRINGS);
 }
 
-}  // namespace vow::calls
+}  // namespace vow::api

@@ -4,7 +4,7 @@
 #include "coordinator/api/calls/limits.h"
 #include "coordinator/common/json/json.h"
 
-namespace vow::calls {
+namespace vow::api {
 
 // A value in a request's path or query, where numbers and texts look alike.
 struct Unquoted {
@@ -85,4 +85,4 @@ std::string to_json(const T& value, const Field& field = {}) {
   }
 }
 
-}  // namespace vow::calls
+}  // namespace vow::api

@@ -4,11 +4,11 @@
 
 #include "coordinator/common/base/endpoint.h"
 #include "coordinator/common/base/strings.h"
-#include "coordinator/state/saga/records.h"
 #include "coordinator/common/types/verdict.h"
+#include "coordinator/state/saga/records.h"
 #include "coordinator/state/txn/open_transactions.h"
 
-namespace vow::calls {
+namespace vow::api {
 
 bool is_xid(const std::string& text) { return txn::parse_xid(text).has_value(); }
 bool is_saga(const std::string& text) { return sagas::parse_saga_id(text).has_value(); }
@@ -60,4 +60,4 @@ bool Mistake::in_element(std::size_t index) {
   return false;
 }
 
-}  // namespace vow::calls
+}  // namespace vow::api

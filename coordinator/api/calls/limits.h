@@ -6,7 +6,7 @@
 
 #include "thrift/gen/client/fields.h"
 
-namespace vow::calls {
+namespace vow::api {
 
 // The first thing that is wrong with a request. Its functions return false, which ends the search.
 class Mistake {
@@ -51,4 +51,4 @@ bool is_within_limits(const Field& field, const T& value, Mistake& mistake) {
   }
 }
 
-}  // namespace vow::calls
+}  // namespace vow::api

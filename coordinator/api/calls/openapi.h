@@ -3,8 +3,8 @@
 
 #include <string_view>
 
-namespace vow::calls {
+namespace vow::api {
 
 extern const std::string_view openapi;
 
-}  // namespace vow::calls
+}  // namespace vow::api

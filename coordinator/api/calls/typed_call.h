@@ -7,7 +7,7 @@
 #include "coordinator/api/calls/json.h"
 #include "coordinator/api/calls/wire.h"
 
-namespace vow::calls {
+namespace vow::api {
 
 // Describes an operator's act for the log: the call, the ids and names in its request, who asked, and why.
 template <class Request>
@@ -39,7 +39,7 @@ class TypedCall final : public Call {
   static constexpr bool is_verdict = std::is_same_v<WireAnswer, wire::Answer>;
   static constexpr bool is_poll = std::is_same_v<WireAnswer, wire::Polled>;
   using Answer =
-      std::conditional_t<is_verdict, txn::Answer, std::conditional_t<is_poll, dispatch::Polled, WireAnswer>>;
+      std::conditional_t<is_verdict, txn::Answer, std::conditional_t<is_poll, services::Polled, WireAnswer>>;
 
  public:
   explicit TypedCall(std::size_t requests) : Call(described, requests) {
@@ -57,7 +57,7 @@ class TypedCall final : public Call {
   static std::shared_ptr<Call> from_json(const json::Object& from) {
     WireRequest request;
     Mistake mistake;
-    calls::from_json({}, from, request, mistake);
+    api::from_json({}, from, request, mistake);
     return made_of({&request, 1}, std::move(mistake));
   }
 
@@ -103,9 +103,9 @@ class TypedCall final : public Call {
     return request || mistake.is(request.error());
   }
 
-  void ask(dispatch::Coordinator& at, std::size_t nth) override {
+  void ask(services::Coordinator& at, std::size_t nth) override {
     Request& request = exchanges_[nth].request;
-    if constexpr (std::is_invocable_v<decltype(handler), dispatch::Coordinator&, Request>)
+    if constexpr (std::is_invocable_v<decltype(handler), services::Coordinator&, Request>)
       keep(at, nth, std::invoke(handler, at, std::move(request)));
     else if constexpr (!std::is_null_pointer_v<decltype(handler)>)
       std::invoke(handler, at, std::move(request), [this, alive = shared_from_this(), &at, nth](auto result) {
@@ -114,15 +114,15 @@ class TypedCall final : public Call {
   }
 
   template <class T>
-  void keep(const dispatch::Coordinator& at, std::size_t nth, Result<T, dispatch::Problem> result) {
+  void keep(const services::Coordinator& at, std::size_t nth, Result<T, services::Problem> result) {
     if (!result) return settle(at, nth, &result.error());
     if constexpr (!std::is_void_v<T>) exchanges_[nth].answer = *std::move(result);
     settle(at, nth, nullptr);
   }
-  void keep(const dispatch::Coordinator& at, std::size_t nth, Answer result) {
+  void keep(const services::Coordinator& at, std::size_t nth, Answer result) {
     if constexpr (is_verdict) {
       if (result.verdict == txn::Verdict::ask_leader) {
-        const dispatch::Problem why{dispatch::Problem::Code::ask_leader,
+        const services::Problem why{services::Problem::Code::ask_leader,
                                     "only the leader can answer this: ask there", at.leader().client};
         return settle(at, nth, &why);
       }
@@ -147,4 +147,4 @@ class TypedCall final : public Call {
   std::conditional_t<is_batch, std::vector<Exchange>, std::array<Exchange, 1>> exchanges_;
 };
 
-}  // namespace vow::calls
+}  // namespace vow::api

@@ -6,10 +6,10 @@
 #include "coordinator/common/json/json.h"
 #include "coordinator/state/saga/definition_parser.h"
 
-namespace vow::calls {
+namespace vow::api {
 namespace {
 
-using dispatch::number;
+using services::number;
 
 // Texts for people are cut to these sizes.
 constexpr std::size_t error_bytes_max = 1000, name_bytes_max = 64, why_bytes_max = 500;
@@ -57,8 +57,8 @@ Result<txn::Enlistment, std::string> from_wire(wire::Enlistment& from) {
                          .enlistment = static_cast<std::uint64_t>(from.enlistment)};
 }
 
-Result<dispatch::Commit, std::string> from_wire(wire::Commit& from) {
-  dispatch::Commit to{.xid = xid_in(from.xid),
+Result<services::Commit, std::string> from_wire(wire::Commit& from) {
+  services::Commit to{.xid = xid_in(from.xid),
                       .named = {},
                       .wait_finished_ms = static_cast<std::uint32_t>(from.wait_finished_ms),
                       .name = from.name.substr(0, name_bytes_max)};
@@ -85,8 +85,8 @@ Result<dispatch::Commit, std::string> from_wire(wire::Commit& from) {
       fmt::format("sagas: together they have {} bytes, and {} are allowed", bytes, saga_bytes_max)};
 }
 
-Result<dispatch::Rollback, std::string> from_wire(wire::Rollback& from) {
-  return dispatch::Rollback{.xid = xid_in(from.xid),
+Result<services::Rollback, std::string> from_wire(wire::Rollback& from) {
+  return services::Rollback{.xid = xid_in(from.xid),
                             .wait_finished_ms = static_cast<std::uint32_t>(from.wait_finished_ms),
                             .name = from.name.substr(0, name_bytes_max),
                             .why = from.why.substr(0, why_bytes_max)};
@@ -102,8 +102,8 @@ Result<Question, std::string> from_wire(wire::Question& from) {
       .asker = from.involved ? txn::Asker::involved : txn::Asker::watcher};
 }
 
-Result<dispatch::Poll, std::string> from_wire(wire::Poll& from) {
-  return dispatch::Poll{.session = session_in(from.session),
+Result<services::Poll, std::string> from_wire(wire::Poll& from) {
+  return services::Poll{.session = session_in(from.session),
                         .commands_max = static_cast<std::uint32_t>(from.commands_max),
                         .wait_ms = static_cast<std::uint32_t>(from.wait_ms)};
 }
@@ -124,12 +124,12 @@ Result<Reports, std::string> from_wire(wire::Reports& from) {
   return to;
 }
 
-wire::Polled to_wire(const dispatch::Polled& from) {
+wire::Polled to_wire(const services::Polled& from) {
   wire::Polled to;
   to.clock_ms = number(from.clock_ms);
   to.term = number(from.term.value());
   to.commands.reserve(from.commands.size());
-  for (const dispatch::Command& each : from.commands) {
+  for (const services::Command& each : from.commands) {
     wire::Command& command = to.commands.emplace_back();
     command.action = static_cast<wire::Action::type>(each.action);
     command.xid = to_string(each.xid);
@@ -150,4 +150,4 @@ wire::Polled to_wire(const dispatch::Polled& from) {
   return to;
 }
 
-}  // namespace vow::calls
+}  // namespace vow::api

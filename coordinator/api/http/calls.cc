@@ -3,18 +3,18 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
 #include "coordinator/api/calls/json.h"
 #include "coordinator/api/http/relay.h"
+#include "coordinator/common/base/strings.h"
 
 namespace vow::http {
 namespace {
 
-using Code = dispatch::Problem::Code;
+using Code = services::Problem::Code;
 
 // Reads the fields of the body, together with those in the path and the query. The error is a sentence.
-Result<std::shared_ptr<calls::Call>, std::string> read(const RequestContext& context) {
-  const calls::Method& method = context.call->method;
+Result<std::shared_ptr<api::Call>, std::string> read(const RequestContext& context) {
+  const api::Method& method = context.call->method;
   auto fields = json::parse_object(context.request.body);
   if (!fields) return Failure{fields.error()};
   for (const auto& [name, text] : context.parameters) {
@@ -22,9 +22,9 @@ Result<std::shared_ptr<calls::Call>, std::string> read(const RequestContext& con
       return Failure{fmt::format("{}: expected it once, got it twice", vow::quoted(name))};
     const bool belongs_in_body =
         method.verb != "GET" && method.path.find("{" + name + "}") == std::string::npos;
-    if (belongs_in_body && std::ranges::count(method.takes, name, &calls::Field::name) > 0)
+    if (belongs_in_body && std::ranges::count(method.takes, name, &api::Field::name) > 0)
       return Failure{fmt::format("{}: expected it in the body, got it in the query", vow::quoted(name))};
-    (*fields)->set(name, calls::Unquoted{text});
+    (*fields)->set(name, api::Unquoted{text});
   }
   return context.call->from_json(*fields);
 }
@@ -37,7 +37,7 @@ Response refuse_no_answer(NoAnswer reason, bool is_harmless_again) {
                 why + "; it may yet carry the request out, or may have done so: ask again what became of it");
 }
 
-Response response_to(const calls::Call& call) {
+Response response_to(const api::Call& call) {
   if (const auto problem = call.problem()) return refuse(*problem);
   return {.body = call.answer_as_json() + "\n"};
 }
@@ -47,7 +47,7 @@ Response response_to(const calls::Call& call) {
 Answer carry_out(const RequestContext& context) {
   const auto read_call = read(context);
   if (!read_call) return refuse(Code::invalid, read_call.error());
-  const std::shared_ptr<calls::Call> call = *read_call;
+  const std::shared_ptr<api::Call> call = *read_call;
   if (call->is_answered()) return response_to(*call);
   const std::uint32_t patience_ms =
       call->act.empty() ? context.options.answer_ms_max : context.options.act_ms_max;
@@ -56,7 +56,7 @@ Answer carry_out(const RequestContext& context) {
   if (!named) return refuse(Code::invalid, named.error());
   const std::shared_ptr<Relay>& relay = *named;
   const bool is_taken =
-      context.loop.post([call, relay, done = context.done](dispatch::Coordinator& coordinator) {
+      context.loop.post([call, relay, done = context.done](services::Coordinator& coordinator) {
         if (!relay || !relay->pass_on(coordinator, done)) call->carry_out(coordinator, done);
       });
   if (!is_taken) {

@@ -63,7 +63,7 @@ std::size_t receive(const char* bytes, std::size_t, std::size_t count, void* of)
 
 class Sender::Worker {
  public:
-  Worker(Options options, dispatch::Loop& loop) : options_(std::move(options)), loop_(loop) {
+  Worker(Options options, services::Loop& loop) : options_(std::move(options)), loop_(loop) {
     static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
     VOW_CHECK(ready == CURLE_OK, "libcurl cannot be used: {}", curl_easy_strerror(ready));
     multi_.reset(curl_multi_init());
@@ -176,14 +176,14 @@ class Sender::Worker {
     if (answered_.empty()) return;
     const auto all = std::make_shared<std::vector<Answered>>(std::move(answered_));
     answered_.clear();
-    const bool is_taken = loop_.post([all](dispatch::Coordinator&) {
+    const bool is_taken = loop_.post([all](services::Coordinator&) {
       for (auto& [done, answer] : *all) done(std::move(answer));
     });
     if (!is_taken) answered_ = std::move(*all);
   }
 
   const Options options_;
-  dispatch::Loop& loop_;
+  services::Loop& loop_;
   Handles multi_;
   std::mutex mutex_;  // guards the next two
   std::vector<std::unique_ptr<Transfer>> new_;
@@ -195,7 +195,7 @@ class Sender::Worker {
   std::thread thread_;
 };
 
-Sender::Sender(Options options, dispatch::Loop& loop)
+Sender::Sender(Options options, services::Loop& loop)
     : worker_(std::make_unique<Worker>(std::move(options), loop)) {}
 Sender::~Sender() = default;
 

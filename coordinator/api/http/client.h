@@ -39,7 +39,7 @@ class Sender {
   // The error says why there is no response.
   using Done = std::function<void(Result<Received, std::string>)>;
 
-  Sender(Options options, dispatch::Loop& loop);
+  Sender(Options options, services::Loop& loop);
   // Requests under way are given up, and never answered.
   ~Sender();
   // Any thread may call it. `done` is called later, on the loop.

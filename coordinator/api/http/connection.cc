@@ -11,7 +11,7 @@
 namespace vow::http {
 namespace {
 
-using Code = dispatch::Problem::Code;
+using Code = services::Problem::Code;
 
 // How many bytes a client may still send after the last response of its connection.
 constexpr std::size_t left_behind_max = 4u << 20;
@@ -38,7 +38,7 @@ Response Connection::said(Say say) {
   }
 }
 
-Connection::Connection(Shared& shared, network::Socket socket, std::uint64_t number)
+Connection::Connection(Shared& shared, net::Socket socket, std::uint64_t number)
     : shared_(shared),
       socket_(std::move(socket)),
       number_(number),
@@ -88,7 +88,7 @@ void Connection::enter(Stage stage) {
       shared_.closed.push_back(number_);
       return;
   }
-  deadline_ms_ = network::steady_ms() + lasts_ms;
+  deadline_ms_ = net::steady_ms() + lasts_ms;
   if (stage != Stage::idle && stage != Stage::reading) return;
   const bool is_asking = stage == Stage::reading || requests_ == 0;
   place_ = {is_asking, ++shared_.moments};
@@ -118,7 +118,7 @@ void Connection::at_end() {
   has_ended_ = true;
   readable_.disable();
   if (stage_ == Stage::answering) {
-    deadline_ms_ = std::min(deadline_ms_, network::steady_ms() + gone_ms);
+    deadline_ms_ = std::min(deadline_ms_, net::steady_ms() + gone_ms);
   } else if (stage_ != Stage::writing) {
     const auto unfinished = stage_ == Stage::leaving ? std::nullopt : reader_.at_end();
     if (!unfinished) return enter(Stage::closed);
@@ -159,7 +159,7 @@ void Connection::serve(const Request& request) {
   Answer answer = shared_.router.answer(request, shared_.done({number_, ++requests_}), labels_);
   if (const Response* response = std::get_if<Response>(&answer)) return respond(*response);
   deferred_ = std::get<DeferredResponse>(std::move(answer));
-  deadline_ms_ = network::steady_ms() + static_cast<std::uint64_t>(deferred_->patience.count());
+  deadline_ms_ = net::steady_ms() + static_cast<std::uint64_t>(deferred_->patience.count());
   if (has_ended_) at_end();
 }
 

@@ -43,12 +43,12 @@ using Place = std::pair<bool, std::uint64_t>;
 // What the connections of a server share. Used on its thread alone, but for `done`.
 struct Shared {
   const Options& options;
-  const network::EventBase& base;
+  const net::EventBase& base;
   Router& router;
   Counts& counts;
   std::function<std::function<void()>(Completion)> done;  // makes the function that the loop is to call
-  network::MemoryBudget partial;
-  network::MemoryBudget unsent;
+  net::MemoryBudget partial;
+  net::MemoryBudget unsent;
   std::set<std::pair<Place, Connection*>> may_go{};
   std::uint64_t moments = 0;
   std::vector<char> buffer = std::vector<char>(64u << 10);
@@ -57,7 +57,7 @@ struct Shared {
 
 class Connection {
  public:
-  Connection(Shared& shared, network::Socket socket, std::uint64_t number);
+  Connection(Shared& shared, net::Socket socket, std::uint64_t number);
   ~Connection() { enter(Stage::closed); }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
@@ -89,10 +89,10 @@ class Connection {
   [[nodiscard]] bool flush();
 
   Shared& shared_;
-  const network::Socket socket_;
+  const net::Socket socket_;
   const std::uint64_t number_;
-  network::Event readable_;
-  network::Event writable_;
+  net::Event readable_;
+  net::Event writable_;
   Stage stage_ = Stage::closed;
   std::uint64_t deadline_ms_ = 0;
   Place place_;             // in `may_go`

@@ -1,9 +1,9 @@
 // Serves the files of the console.
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
 #include "coordinator/api/console/files.h"
 #include "coordinator/api/http/route.h"
+#include "coordinator/common/base/strings.h"
 
 namespace vow::http {
 namespace {
@@ -23,7 +23,7 @@ std::string policy_with(const machine::Members& members) {
 Response file_named(std::string_view name, const machine::Members& members = {}) {
   const auto file = console::files().find(name);
   if (file == console::files().end())
-    return refuse(dispatch::Problem::Code::not_found,
+    return refuse(services::Problem::Code::not_found,
                   fmt::format("the console has no file {}", quoted(name)));
   Response response;
   response.type = name.ends_with(".js")    ? "text/javascript"
@@ -40,7 +40,7 @@ Response file_named(std::string_view name, const machine::Members& members = {})
 
 Answer console_page(const RequestContext& context) {
   return look_at(
-      context, [](const dispatch::Coordinator& coordinator) { return coordinator.members(); },
+      context, [](const services::Coordinator& coordinator) { return coordinator.members(); },
       [](const machine::Members& members) { return file_named("index.html", members); },
       [] { return file_named("index.html"); });
 }

@@ -10,9 +10,9 @@
 namespace vow::http {
 namespace {
 
-using dispatch::Check;
-using dispatch::Coordinator;
-using dispatch::Metric;
+using services::Check;
+using services::Coordinator;
+using services::Metric;
 
 Response silent_loop() {
   return plain(503, fmt::format("the node's loop did not answer within {} ms\n", loop_patience.count()));

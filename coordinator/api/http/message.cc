@@ -10,8 +10,8 @@
 #include <Poco/URI.h>
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
 #include "coordinator/api/calls/json.h"
+#include "coordinator/common/base/strings.h"
 
 namespace vow::http {
 namespace {
@@ -85,11 +85,11 @@ Response refuse(const wire::Problem& problem, int status) {
   Response response;
   response.status = status != 0 ? status : status_of(problem.code);
   if (response.status == 503) response.retry_after_s = 1;
-  response.body = calls::to_json(problem) + "\n";
+  response.body = api::to_json(problem) + "\n";
   return response;
 }
 
-Response refuse(dispatch::Problem::Code code, std::string why, int status) {
+Response refuse(services::Problem::Code code, std::string why, int status) {
   wire::Problem problem;
   problem.code = static_cast<wire::ProblemCode::type>(code);
   problem.why = std::move(why);

@@ -37,7 +37,7 @@ struct Response {
                                   bool head_only);
 // The status is the one that belongs to the problem's code, unless `status` gives a special one of HTTP's.
 [[nodiscard]] Response refuse(const wire::Problem& problem, int status = 0);
-[[nodiscard]] Response refuse(dispatch::Problem::Code code, std::string why, int status = 0);
+[[nodiscard]] Response refuse(services::Problem::Code code, std::string why, int status = 0);
 
 // Whether it is a host with its port and nothing else, so that it can stand in a URL or a header as it is.
 [[nodiscard]] bool is_plain_address(std::string_view address);

@@ -13,7 +13,7 @@
 namespace vow::http {
 namespace {
 
-using dispatch::Metric;
+using services::Metric;
 
 prometheus::MetricType type_of(Metric::Kind kind) {
   switch (kind) {

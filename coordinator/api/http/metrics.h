@@ -13,7 +13,7 @@
 namespace vow::http {
 
 // What the coordinator measures.
-[[nodiscard]] std::string metrics_text(const std::vector<dispatch::Metric>& metrics);
+[[nodiscard]] std::string metrics_text(const std::vector<services::Metric>& metrics);
 
 // Of connections, and why they were turned away or cut off.
 struct Counts {

@@ -6,14 +6,14 @@
 
 namespace vow::http {
 
-using Code = dispatch::Problem::Code;
+using Code = services::Problem::Code;
 
 Result<std::shared_ptr<Relay>, std::string> Relay::of(const RequestContext& context,
                                                       std::chrono::milliseconds wait) {
   const Request& request = context.request;
-  const calls::Method& method = context.call->method;
+  const api::Method& method = context.call->method;
   if (request.member.empty()) return std::shared_ptr<Relay>();
-  if (request.member != "leader" && !calls::is_node(request.member))
+  if (request.member != "leader" && !api::is_node(request.member))
     return Failure{
         fmt::format("Vow-Member: expected a node's id or \"leader\", got {}", vow::quoted(request.member))};
   if (method.role != "operator" || context.options.to_members == nullptr)
@@ -33,7 +33,7 @@ Result<std::shared_ptr<Relay>, std::string> Relay::of(const RequestContext& cont
   return relay;
 }
 
-bool Relay::pass_on(const dispatch::Coordinator& from, const std::function<void()>& done) {
+bool Relay::pass_on(const services::Coordinator& from, const std::function<void()>& done) {
   const NodeId to =
       member_ == "leader" ? from.node().raft().leadership().leader : NodeId(*parse_number(member_));
   if (to.is_zero() || to == from.node().self()) return false;

@@ -4,8 +4,8 @@
 
 #include <optional>
 
-#include "coordinator/api/http/route.h"
 #include "coordinator/api/http/client.h"
+#include "coordinator/api/http/route.h"
 
 namespace vow::http {
 
@@ -15,7 +15,7 @@ class Relay : public std::enable_shared_from_this<Relay> {
   static Result<std::shared_ptr<Relay>, std::string> of(const RequestContext& context,
                                                         std::chrono::milliseconds wait);
   // Called on the loop. False: this node is meant, or knows of no leader, and answers by itself.
-  bool pass_on(const dispatch::Coordinator& from, const std::function<void()>& done);
+  bool pass_on(const services::Coordinator& from, const std::function<void()>& done);
 
   std::optional<Response> response;  // once it was passed on and `done` was called
 

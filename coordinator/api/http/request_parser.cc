@@ -16,7 +16,7 @@
 namespace vow::http {
 namespace {
 
-using Code = dispatch::Problem::Code;
+using Code = services::Problem::Code;
 
 constexpr std::size_t head_bytes_max = 64u << 10;
 constexpr int headers_max = 100;

@@ -32,9 +32,9 @@ using Parameters = std::vector<std::pair<std::string, std::string>>;
 // What a route's function is given to answer one request.
 struct RequestContext {
   const Options& options;
-  dispatch::Loop& loop;
+  services::Loop& loop;
   const Request& request;
-  const calls::Entry* call;  // if the route is one of the interface
+  const api::Entry* call;  // if the route is one of the interface
   Parameters parameters;
   // For the loop to call, once, when its part is done.
   std::function<void()> done;
@@ -49,10 +49,10 @@ inline constexpr std::chrono::milliseconds loop_patience{1000};
 // loop does not answer.
 template <class Look, class Show>
 Answer look_at(const RequestContext& context, Look look, Show show, std::function<Response()> unseen) {
-  using Seen = decltype(look(std::declval<const dispatch::Coordinator&>()));
+  using Seen = decltype(look(std::declval<const services::Coordinator&>()));
   const auto seen = std::make_shared<Seen>();
   const bool is_taken =
-      context.loop.post([seen, look, done = context.done](const dispatch::Coordinator& coordinator) {
+      context.loop.post([seen, look, done = context.done](const services::Coordinator& coordinator) {
         *seen = look(coordinator);
         done();
       });

@@ -4,28 +4,28 @@
 
 #include <fmt/ranges.h>
 
-#include "coordinator/common/base/strings.h"
 #include "coordinator/api/calls/openapi.h"
+#include "coordinator/common/base/strings.h"
 
 namespace vow::http {
 namespace {
 
-using Code = dispatch::Problem::Code;
+using Code = services::Problem::Code;
 
 struct Route {
   std::string_view verb;
   std::string_view pattern;  // "/v1/transactions/{xid}/votes"
   Answer (*answer)(const RequestContext&) = nullptr;
-  const calls::Entry* call = nullptr;
+  const api::Entry* call = nullptr;
 };
 
-Answer openapi(const RequestContext&) { return Response{.body = std::string(calls::openapi)}; }
+Answer openapi(const RequestContext&) { return Response{.body = std::string(api::openapi)}; }
 
 std::vector<Route> all_routes() {
   std::vector<Route> all{{"GET", "/", console_page},   {"GET", "/console/{file}", console_file},
                          {"GET", "/livez", livez},     {"GET", "/readyz", readyz},
                          {"GET", "/metrics", metrics}, {"GET", "/v1/openapi.json", openapi}};
-  for (const auto& [name, call] : calls::all_calls())
+  for (const auto& [name, call] : api::all_calls())
     if (!call.method.verb.empty()) all.push_back({call.method.verb, call.method.path, carry_out, &call});
   return all;
 }

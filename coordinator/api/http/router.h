@@ -17,7 +17,7 @@ struct RouteLabels {
 
 class Router {
  public:
-  Router(const Options& options, dispatch::Loop& loop, const Counts& counts)
+  Router(const Options& options, services::Loop& loop, const Counts& counts)
       : options_(options), loop_(loop), counts_(counts) {}
 
   // Never throws. `done` is for the loop to call, on its thread.
@@ -28,7 +28,7 @@ class Router {
 
  private:
   const Options& options_;
-  dispatch::Loop& loop_;
+  services::Loop& loop_;
   const Counts& counts_;
   Figures figures_;
 };

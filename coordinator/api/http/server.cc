@@ -32,8 +32,7 @@ std::uint64_t look_every_ms(const Options& options) {
 // Here the loop reports the requests that it is done with. It may still do so when the server is gone.
 class CompletionQueue {
  public:
-  explicit CompletionQueue(const network::EventBase& base)
-      : wake_(std::make_unique<network::Wake>(base, [] {})) {}
+  explicit CompletionQueue(const net::EventBase& base) : wake_(std::make_unique<net::Wake>(base, [] {})) {}
 
   void put(Completion completion) {
     const std::lock_guard lock(mutex_);
@@ -61,7 +60,7 @@ class CompletionQueue {
   std::mutex mutex_;  // guards what follows
   std::vector<Completion> taken_;
   bool is_ending_ = false;
-  std::unique_ptr<network::Wake> wake_;  // until the server has ended
+  std::unique_ptr<net::Wake> wake_;  // until the server has ended
 };
 
 }  // namespace
@@ -69,7 +68,7 @@ class CompletionQueue {
 // What exists while the server runs.
 class Server::Running {
  public:
-  Running(const Options& options, dispatch::Loop& loop, network::Socket socket)
+  Running(const Options& options, services::Loop& loop, net::Socket socket)
       : options_(options),
         socket_(std::move(socket)),
         completions_(std::make_shared<CompletionQueue>(base_)),
@@ -80,8 +79,8 @@ class Server::Running {
                 .counts = counts_,
                 .done = [box = completions_](
                             Completion completion) { return [box, completion] { box->put(completion); }; },
-                .partial = network::MemoryBudget(options.partial_bytes_max_total),
-                .unsent = network::MemoryBudget(options.unsent_bytes_max_total)},
+                .partial = net::MemoryBudget(options.partial_bytes_max_total),
+                .unsent = net::MemoryBudget(options.unsent_bytes_max_total)},
         acceptable_(base_, socket_.get(), EV_READ | EV_PERSIST, [this] { accept_some(); }),
         accept_again_(base_, -1, 0, [this] { acceptable_.enable(); }),
         clock_(base_, -1, 0, [this] { look_at_clock(); }) {
@@ -111,13 +110,13 @@ class Server::Running {
       if (goes_on) base_.turn();
     }
     acceptable_.disable();
-    const std::uint64_t until_ms = network::steady_ms() + farewell_ms;
+    const std::uint64_t until_ms = net::steady_ms() + farewell_ms;
     for (const auto& [number, connection] : connections_) connection->stop();
     const auto has_unsent = [this] {
       return std::any_of(connections_.begin(), connections_.end(),
                          [](const auto& each) { return each.second->has_unsent(); });
     };
-    while (has_unsent() && network::steady_ms() < until_ms) base_.turn();
+    while (has_unsent() && net::steady_ms() < until_ms) base_.turn();
   }
 
   void forget_closed() {
@@ -126,7 +125,7 @@ class Server::Running {
 
   void accept_some() {
     for (int i = 0; i < accepts_max; ++i) {
-      network::Socket accepted(::accept4(socket_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+      net::Socket accepted(::accept4(socket_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
       if (accepted.is_open()) {
         admit(std::move(accepted));
         continue;
@@ -141,7 +140,7 @@ class Server::Running {
     }
   }
 
-  void admit(network::Socket accepted) {
+  void admit(net::Socket accepted) {
     const bool has_file = accepted.get() < options_.descriptors_max;
     if (!has_file || counts_.open >= options_.connections_max) {
       if (shared_.may_go.empty()) {
@@ -153,32 +152,32 @@ class Server::Running {
     }
     if (!has_file) {
       // The last descriptors are kept for the node itself, so this connection takes the one that was freed.
-      accepted = network::Socket(::fcntl(accepted.get(), F_DUPFD_CLOEXEC, 0));
+      accepted = net::Socket(::fcntl(accepted.get(), F_DUPFD_CLOEXEC, 0));
       if (!accepted.is_open() || accepted.get() >= options_.descriptors_max)
         return turn_away("too many files are open");
     }
-    network::set_connection_options(accepted);
+    net::set_connection_options(accepted);
     const std::uint64_t number = ++accepted_;
     connections_.emplace(number, std::make_unique<Connection>(shared_, std::move(accepted), number));
   }
 
   void turn_away(std::string_view why) {
     ++counts_.too_many;
-    const std::uint64_t now_ms = network::steady_ms();
+    const std::uint64_t now_ms = net::steady_ms();
     if (now_ms < say_again_at_ms_) return;
     say_again_at_ms_ = now_ms + between_lines_ms;
     options_.log(fmt::format("HTTP connections are turned away, {} so far: {}", counts_.too_many, why));
   }
 
   void look_at_clock() {
-    const std::uint64_t now_ms = network::steady_ms();
+    const std::uint64_t now_ms = net::steady_ms();
     for (const auto& [number, connection] : connections_) connection->look_at_clock(now_ms);
     clock_.enable_after(look_every_ms(options_));
   }
 
   const Options& options_;
-  const network::Socket socket_;
-  network::EventBase base_;
+  const net::Socket socket_;
+  net::EventBase base_;
   Counts counts_;
   const std::shared_ptr<CompletionQueue> completions_;
   Router router_;
@@ -187,24 +186,24 @@ class Server::Running {
   std::vector<Completion> taken_;
   std::uint64_t accepted_ = 0;
   std::uint64_t say_again_at_ms_ = 0;
-  network::Event acceptable_;
-  network::Event accept_again_;
-  network::Event clock_;
+  net::Event acceptable_;
+  net::Event accept_again_;
+  net::Event clock_;
   std::thread thread_;
 };
 
-Server::Server(Options options, dispatch::Loop& loop) : options_(std::move(options)), loop_(loop) {}
+Server::Server(Options options, services::Loop& loop) : options_(std::move(options)), loop_(loop) {}
 
 Server::~Server() { stop(); }
 
 Result<std::uint16_t, std::string> Server::start() {
   VOW_CHECK(running_ == nullptr, "the HTTP server was started twice");
-  auto socket = network::listen_at(options_.address, options_.port);
+  auto socket = net::listen_at(options_.address, options_.port);
   if (!socket) {
     return Failure{
         fmt::format("HTTP cannot listen at {}:{}: {}", options_.address, options_.port, socket.error())};
   }
-  const std::uint16_t port = network::port_of(*socket);
+  const std::uint16_t port = net::port_of(*socket);
   running_ = std::make_unique<Running>(options_, loop_, std::move(*socket));
   return port;
 }

@@ -28,7 +28,7 @@ struct Options {
   std::uint16_t port = 7480;  // 0: any that is free
   std::size_t connections_max = 10'000;
   // A connection whose file descriptor is this number or higher is refused, unless an idle one can be closed
-  // for it (network::ServerOptions).
+  // for it (net::ServerOptions).
   int descriptors_max = std::numeric_limits<int>::max();
   std::size_t body_bytes_max = 1u << 20;
   std::size_t partial_bytes_max_total = 64u << 20;  // of all requests that have not fully arrived
@@ -45,15 +45,15 @@ struct Options {
   // Called now and then while connections are refused.
   std::function<void(const std::string&)> log = [](const std::string&) {};
   // The figures of the whole process, for /metrics. Called on the server's thread.
-  std::function<std::vector<dispatch::Metric>()> process_metrics = [] {
-    return std::vector<dispatch::Metric>();
+  std::function<std::vector<services::Metric>()> process_metrics = [] {
+    return std::vector<services::Metric>();
   };
 };
 
 class Server {
  public:
   // The loop must outlive the server.
-  Server(Options options, dispatch::Loop& loop);
+  Server(Options options, services::Loop& loop);
   // Stops.
   ~Server();
   Server(const Server&) = delete;
@@ -67,7 +67,7 @@ class Server {
  private:
   class Running;
   const Options options_;
-  dispatch::Loop& loop_;
+  services::Loop& loop_;
   std::unique_ptr<Running> running_;
 };
 

@@ -1,3 +1,3 @@
-vow_library(rpc
+vow_library(thrift_api
   SOURCES handler.cc
-  DEPENDS calls network_server)
+  DEPENDS calls net_server)

@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/api/calls/call.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::rpc {
 
@@ -26,31 +26,31 @@ std::uint64_t number_of_connection(const CallId& id) {
 
 // Has the read() that MessageReader calls.
 struct Incoming {
-  const calls::Entry& entry;
-  std::shared_ptr<calls::Call> call;
-  void read(calls::Protocol* from) { call = entry.from_thrift(*from); }
+  const api::Entry& entry;
+  std::shared_ptr<api::Call> call;
+  void read(api::Protocol* from) { call = entry.from_thrift(*from); }
 };
 
-using Called = std::shared_ptr<calls::Call>;
+using Called = std::shared_ptr<api::Call>;
 
 }  // namespace
 
 // What only one I/O thread touches.
 struct Handler::PerIo {
-  explicit PerIo(const network::MessageLimits& limits) : reader(limits) {}
-  network::MessageReader reader;
-  network::MessageWriter writer;
+  explicit PerIo(const net::MessageLimits& limits) : reader(limits) {}
+  net::MessageReader reader;
+  net::MessageWriter writer;
   std::vector<Called> burst;
   std::unordered_map<std::uint32_t, std::vector<txn::SessionNumber>> polled;  // by connection
 
-  void polls(const CallId& id, dispatch::Poll& poll) {
+  void polls(const CallId& id, services::Poll& poll) {
     poll.over = number_of_connection(id);
     std::vector<txn::SessionNumber>& all = polled[id.connection];
     if (std::find(all.begin(), all.end(), poll.session) != all.end()) return;
     if (all.size() == sessions_of_a_connection_max) all.erase(all.begin());
     all.push_back(poll.session);
   }
-  void answer(network::Io& io, const Called& call) {
+  void answer(net::Io& io, const Called& call) {
     std::string* out = io.begin_answer(call->id);
     if (out == nullptr) return;
     writer.write(*out, protocol::T_REPLY, call->method.name, call->id.seqid, *call);
@@ -65,7 +65,7 @@ struct Handler::Shared {
   std::vector<std::vector<Called>> answered;  // by I/O thread, since the loop's last turn; the loop's alone
   std::atomic<std::size_t> waiting{0};
   // Set before the first call. The loop reads it only to send answers, so always later.
-  std::vector<std::shared_ptr<network::Io>> ios;
+  std::vector<std::shared_ptr<net::Io>> ios;
 
   void answer(std::size_t io, const Called& call) {
     if (!call->act.empty()) on_operator_act(call->act + ": " + call->came_to());
@@ -84,7 +84,7 @@ struct Handler::Shared {
   }
 };
 
-Handler::Handler(const HandlerOptions& options, dispatch::Loop& loop, std::size_t io_threads)
+Handler::Handler(const HandlerOptions& options, services::Loop& loop, std::size_t io_threads)
     : options_(options), loop_(loop), shared_(std::make_shared<Shared>()) {
   shared_->on_operator_act = options.on_operator_act;
   shared_->answered.resize(io_threads);
@@ -95,20 +95,20 @@ Handler::Handler(const HandlerOptions& options, dispatch::Loop& loop, std::size_
 
 Handler::~Handler() = default;
 
-void Handler::attached(const std::vector<std::shared_ptr<network::Io>>& ios) {
+void Handler::attached(const std::vector<std::shared_ptr<net::Io>>& ios) {
   VOW_CHECK(ios.size() <= shared_->per_io.size(), "made for {} I/O threads, used with {}",
             shared_->per_io.size(), ios.size());
   shared_->ios = ios;
 }
 
-std::string Handler::call(network::Io& io, CallId id, network::Bytes message) {
+std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
   PerIo& own = *shared_->per_io[id.io];
   const auto head = own.reader.begin(message);
   if (!head) return "it is no message of Thrift's binary protocol";
   if (head->type != protocol::T_CALL) return "it is no call";
   id.seqid = head->seqid;
-  const auto entry = calls::all_calls().find(head->name);
-  if (entry == calls::all_calls().end()) {
+  const auto entry = api::all_calls().find(head->name);
+  if (entry == api::all_calls().end()) {
     if (std::string* out = io.begin_answer(id)) {
       using apache::thrift::TApplicationException;
       const std::string name(head->name.substr(0, 64));
@@ -136,7 +136,7 @@ std::string Handler::call(network::Io& io, CallId id, network::Bytes message) {
   return {};
 }
 
-void Handler::closed(network::Io& io, const CallId& connection) {
+void Handler::closed(net::Io& io, const CallId& connection) {
   PerIo& own = *shared_->per_io[io.index()];
   const auto sessions = own.polled.extract(connection.connection);
   if (sessions.empty()) return;
@@ -147,7 +147,7 @@ void Handler::closed(network::Io& io, const CallId& connection) {
   (void)loop_.post(cut_off);  // if the loop accepts no more, the sessions expire as usual
 }
 
-void Handler::end_of_burst(network::Io& io) {
+void Handler::end_of_burst(net::Io& io) {
   PerIo& own = *shared_->per_io[io.index()];
   if (own.burst.empty()) return;
   const auto burst = std::make_shared<std::vector<Called>>(std::exchange(own.burst, {}));
@@ -157,7 +157,7 @@ void Handler::end_of_burst(network::Io& io) {
       shared_->waiting.fetch_add(count, std::memory_order_relaxed) + count <= options_.waiting_max;
   // The loop keeps `shared` alive for as long as it runs, so a plain pointer is enough. The callback below is
   // so small that it needs no allocation.
-  const auto task = [shared = shared_.get(), burst](dispatch::Coordinator& coordinator) {
+  const auto task = [shared = shared_.get(), burst](services::Coordinator& coordinator) {
     for (const Called& each : *burst) {
       each->carry_out(coordinator, [shared, call = each.get()] {
         shared->answered[call->id.io].push_back(call->shared_from_this());

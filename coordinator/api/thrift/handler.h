@@ -16,14 +16,14 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/service/coordinator.h"
 #include "coordinator/common/net/message.h"
 #include "coordinator/common/net/service.h"
+#include "coordinator/service/coordinator.h"
 
 namespace vow::rpc {
 
 struct HandlerOptions {
-  network::MessageLimits limits{};
+  net::MessageLimits limits{};
   // How many calls the loop may have unanswered, long polls included. Others are answered `overloaded`.
   std::size_t waiting_max = 200'000;
   // Whether operators may also make changes here, and not only look. If not, they make changes by HTTP only.
@@ -32,24 +32,24 @@ struct HandlerOptions {
   std::function<void(const std::string&)> on_operator_act = [](const std::string&) {};
 };
 
-class Handler final : public network::Service {
+class Handler final : public net::Service {
  public:
   // Create it before the loop starts. It serves a single server, which has at most `io_threads` threads. The
   // loop must outlive the server.
-  Handler(const HandlerOptions& options, dispatch::Loop& loop, std::size_t io_threads);
+  Handler(const HandlerOptions& options, services::Loop& loop, std::size_t io_threads);
   ~Handler() override;
 
-  void attached(const std::vector<std::shared_ptr<network::Io>>& ios) override;
-  std::string call(network::Io& io, CallId id, network::Bytes message) override;
-  void closed(network::Io& io, const CallId& connection) override;
-  void end_of_burst(network::Io& io) override;
+  void attached(const std::vector<std::shared_ptr<net::Io>>& ios) override;
+  std::string call(net::Io& io, CallId id, net::Bytes message) override;
+  void closed(net::Io& io, const CallId& connection) override;
+  void end_of_burst(net::Io& io) override;
 
  private:
   struct Shared;
   struct PerIo;
 
   const HandlerOptions options_;
-  dispatch::Loop& loop_;
+  services::Loop& loop_;
   const std::shared_ptr<Shared> shared_;
 };
 

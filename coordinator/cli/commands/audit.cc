@@ -6,12 +6,12 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
-#include "coordinator/common/base/units.h"
-#include "coordinator/cli/inspect/audit_rules.h"
-#include "coordinator/cli/inspect/database_flags.h"
+#include "coordinator/cli/commands.h"
 #include "coordinator/cli/flags.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/cli/commands.h"
+#include "coordinator/cli/inspect/audit_rules.h"
+#include "coordinator/cli/inspect/database_flags.h"
+#include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 namespace {

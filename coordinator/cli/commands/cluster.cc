@@ -3,10 +3,10 @@
 
 #include <fmt/ostream.h>
 
-#include "coordinator/common/base/units.h"
+#include "coordinator/cli/commands.h"
 #include "coordinator/cli/flags.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/cli/commands.h"
+#include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <fmt/ostream.h>
 
-#include "coordinator/cli/flags.h"
 #include "coordinator/cli/commands.h"
+#include "coordinator/cli/flags.h"
 
 namespace vow::cli {
 namespace {

@@ -4,12 +4,12 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
+#include "coordinator/cli/commands.h"
+#include "coordinator/cli/commands/doctor_orphans.h"
+#include "coordinator/cli/flags.h"
+#include "coordinator/cli/format/table.h"
 #include "coordinator/cli/inspect/checklist.h"
 #include "coordinator/cli/inspect/database_flags.h"
-#include "coordinator/cli/flags.h"
-#include "coordinator/cli/commands/doctor_orphans.h"
-#include "coordinator/cli/format/table.h"
-#include "coordinator/cli/commands.h"
 
 namespace vow::cli {
 namespace {

@@ -7,9 +7,9 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
-#include "coordinator/common/base/units.h"
-#include "coordinator/cli/inspect/orphans.h"
 #include "coordinator/cli/format/table.h"
+#include "coordinator/cli/inspect/orphans.h"
+#include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 namespace {

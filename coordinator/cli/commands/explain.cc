@@ -3,11 +3,11 @@
 
 #include <fmt/ostream.h>
 
+#include "coordinator/cli/commands.h"
+#include "coordinator/cli/did_you_mean.h"
 #include "coordinator/cli/errors/catalog.h"
 #include "coordinator/cli/flags.h"
-#include "coordinator/cli/did_you_mean.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/cli/commands.h"
 #include "coordinator/raft/options.h"
 
 namespace vow::cli {

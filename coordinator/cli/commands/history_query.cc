@@ -8,8 +8,8 @@
 #include <fmt/ostream.h>
 
 #include "coordinator/api/calls/json.h"
-#include "coordinator/history/search.h"
 #include "coordinator/common/json/json.h"
+#include "coordinator/history/search.h"
 
 namespace vow::cli {
 namespace {
@@ -19,7 +19,7 @@ T read_as(const Json& json) {
   const auto object = json::parse_object(json.pretty());
   if (!object) throw NotUnderstood(object.error());
   T read;
-  if (calls::Mistake mistake; !calls::from_json({}, *object, read, mistake))
+  if (api::Mistake mistake; !api::from_json({}, *object, read, mistake))
     throw NotUnderstood("it may be of another version: " + mistake.text());
   return read;
 }
@@ -119,7 +119,7 @@ Past ask_for_past(const Client& client, const std::string& what, wire::SearchHis
   return past;
 }
 
-Json to_json(const wire::History& history) { return Json::parse(calls::to_json(history)); }
+Json to_json(const wire::History& history) { return Json::parse(api::to_json(history)); }
 
 namespace {
 
@@ -132,7 +132,7 @@ std::optional<Json> merged_with(const std::optional<Json>& known, std::vector<T>
   if (known) merged.add(read_as<T>(*known));
   merged.move_to(past, 1);
   if ((past.*kind).empty()) return std::nullopt;
-  return Json::parse(calls::to_json((past.*kind).front()));
+  return Json::parse(api::to_json((past.*kind).front()));
 }
 
 }  // namespace

@@ -4,10 +4,10 @@
 
 #include <fmt/ostream.h>
 
-#include "coordinator/cli/flags.h"
-#include "coordinator/cli/commands/lock_run.h"
-#include "coordinator/cli/format/table.h"
 #include "coordinator/cli/commands.h"
+#include "coordinator/cli/commands/lock_run.h"
+#include "coordinator/cli/flags.h"
+#include "coordinator/cli/format/table.h"
 
 #include "vow/client.h"
 

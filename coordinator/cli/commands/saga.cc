@@ -1,4 +1,6 @@
 // vow saga start|validate|list|show|pause|resume|retry|turn-back|skip|force
+#include "coordinator/cli/format/saga.h"
+
 #include <algorithm>
 #include <chrono>
 #include <fstream>
@@ -8,12 +10,11 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
-#include "coordinator/common/base/units.h"
-#include "coordinator/cli/format/saga.h"
-#include "coordinator/cli/flags.h"
-#include "coordinator/cli/commands/history_query.h"
-#include "coordinator/cli/format/table.h"
 #include "coordinator/cli/commands.h"
+#include "coordinator/cli/commands/history_query.h"
+#include "coordinator/cli/flags.h"
+#include "coordinator/cli/format/table.h"
+#include "coordinator/common/base/units.h"
 #include "coordinator/common/json/json.h"
 #include "coordinator/state/saga/definition_parser.h"
 

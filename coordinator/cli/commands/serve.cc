@@ -6,10 +6,10 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
+#include "coordinator/cli/commands.h"
 #include "coordinator/cli/config/config_keys.h"
 #include "coordinator/cli/flags.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/cli/commands.h"
 
 namespace vow::cli {
 namespace {

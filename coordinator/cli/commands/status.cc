@@ -1,9 +1,9 @@
 // vow status
 #include <fmt/ostream.h>
 
+#include "coordinator/cli/commands.h"
 #include "coordinator/cli/flags.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/cli/commands.h"
 
 namespace vow::cli {
 namespace {

@@ -1,16 +1,17 @@
 // vow tx list|show|watch|retry|resolve
+#include "coordinator/cli/format/tx.h"
+
 #include <chrono>
 #include <memory>
 #include <thread>
 
 #include <fmt/ostream.h>
 
-#include "coordinator/common/base/units.h"
-#include "coordinator/cli/format/tx.h"
-#include "coordinator/cli/flags.h"
-#include "coordinator/cli/commands/history_query.h"
-#include "coordinator/cli/format/table.h"
 #include "coordinator/cli/commands.h"
+#include "coordinator/cli/commands/history_query.h"
+#include "coordinator/cli/flags.h"
+#include "coordinator/cli/format/table.h"
+#include "coordinator/common/base/units.h"
 #include "coordinator/common/types/xid.h"
 
 namespace vow::cli {

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
 #include "coordinator/cli/config/config_keys.h"
 #include "coordinator/cli/did_you_mean.h"
+#include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/result.h"
-#include "coordinator/cli/error.h"
 #include "coordinator/cli/config/config_file.h"
+#include "coordinator/cli/error.h"
+#include "coordinator/common/base/result.h"
 #include "coordinator/server/serve_config.h"
 
 namespace vow::cli {

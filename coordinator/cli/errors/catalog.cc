@@ -34,7 +34,7 @@ std::string code_of(txn::Verdict verdict) {
 std::string code_of(txn::Reason reason) {
   return code_if_explained(fmt::format("VOW-21{:02}", static_cast<int>(reason)));
 }
-std::string code_of(dispatch::Problem::Code problem) {
+std::string code_of(services::Problem::Code problem) {
   return code_if_explained(fmt::format("VOW-30{:02}", static_cast<int>(problem)));
 }
 

@@ -5,7 +5,7 @@
 //   VOW-10xx  why a node or a command does not start
 //   VOW-20xx  verdicts that need a word (txn::Verdict)
 //   VOW-21xx  why a transaction was rolled back or a request refused (txn::Reason)
-//   VOW-30xx  why a request was not carried out (dispatch::Problem)
+//   VOW-30xx  why a request was not carried out (services::Problem)
 //   VOW-40xx  what the command line itself runs into
 //   VOW-50xx  what the participant SDK runs into by itself
 //   VOW-51xx  why a participant's database cannot be used as it is set up
@@ -16,8 +16,8 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/service/types/requests.h"
 #include "coordinator/common/types/verdict.h"
+#include "coordinator/service/types/requests.h"
 
 namespace vow::cli {
 
@@ -38,6 +38,6 @@ struct Explanation {
 // Empty for what needs no explanation.
 [[nodiscard]] std::string code_of(txn::Verdict verdict);
 [[nodiscard]] std::string code_of(txn::Reason reason);
-[[nodiscard]] std::string code_of(dispatch::Problem::Code problem);
+[[nodiscard]] std::string code_of(services::Problem::Code problem);
 
 }  // namespace vow::cli

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/units.h"
 #include "coordinator/cli/format/table.h"
+#include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 namespace {

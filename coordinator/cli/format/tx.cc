@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/units.h"
 #include "coordinator/cli/errors/catalog.h"
 #include "coordinator/cli/format/table.h"
+#include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/units.h"
 #include "coordinator/cli/format/table.h"
+#include "coordinator/common/base/units.h"
 #include "coordinator/common/types/xid.h"
 
 namespace vow::cli {

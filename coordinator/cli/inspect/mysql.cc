@@ -1,9 +1,9 @@
+#include "vow/mysql.h"
+
 #include <memory>
 
 #include "coordinator/cli/inspect/participant_database.h"
 #include "participant-sdk/databases/mysql/server.h"
-
-#include "vow/mysql.h"
 
 namespace vow::cli {
 

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/endpoint.h"
 #include "coordinator/cli/error.h"
+#include "coordinator/common/base/endpoint.h"
 
 #include "vow/branch.h"
 

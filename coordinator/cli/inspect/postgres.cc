@@ -1,11 +1,11 @@
+#include "vow/postgres.h"
+
 #include <memory>
 
 #include <pqxx/pqxx>
 
 #include "coordinator/cli/inspect/participant_database.h"
 #include "participant-sdk/databases/postgres/server.h"
-
-#include "vow/postgres.h"
 
 namespace vow::cli {
 

@@ -1,17 +1,17 @@
 // SQLite's files are read through connections that cannot write, so that reading leaves no trace: it creates
 // no file, and does not change the journal mode.
+#include "vow/sqlite.h"
+
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "coordinator/cli/inspect/participant_database.h"
-#include "participant-sdk/databases/sqlite/check.h"
-#include "participant-sdk/databases/sqlite/xa/phase_two.h"
-#include "participant-sdk/databases/sqlite/xa/guard_triggers.h"
 #include "participant-sdk/databases/sqlite/branch_table.h"
-
-#include "vow/sqlite.h"
+#include "participant-sdk/databases/sqlite/check.h"
+#include "participant-sdk/databases/sqlite/xa/guard_triggers.h"
+#include "participant-sdk/databases/sqlite/xa/phase_two.h"
 
 namespace vow::cli {
 namespace {

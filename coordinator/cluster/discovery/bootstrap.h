@@ -14,9 +14,9 @@
 #include <optional>
 #include <string>
 
-#include "coordinator/common/base/result.h"
 #include "coordinator/cluster/discovery/discovery.h"
 #include "coordinator/cluster/peers/service.h"
+#include "coordinator/common/base/result.h"
 
 namespace vow::discovery {
 

@@ -27,7 +27,7 @@ void set_option(int socket, int level, int name, int value) {
 
 }  // namespace
 
-PeerConnection::PeerConnection(const network::EventBase& base, const SocketAddress& to,
+PeerConnection::PeerConnection(const net::EventBase& base, const SocketAddress& to,
                                std::uint64_t lost_after_ms, Owner owner)
     : owner_(std::move(owner)), reader_({.string_bytes_max = answer_bytes_max, .container_elements_max = 1}) {
   socket_ = ::socket(to.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -35,8 +35,8 @@ PeerConnection::PeerConnection(const network::EventBase& base, const SocketAddre
     set_option(socket_, IPPROTO_TCP, TCP_NODELAY, 1);
     set_option(socket_, IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(lost_after_ms));
     set_option(socket_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, unsent_bytes_max);
-    readable_ = network::Event(base, socket_, EV_READ | EV_PERSIST, [this] { on_readable(); });
-    writable_ = network::Event(base, socket_, EV_WRITE | EV_PERSIST, [this] { on_writable(); });
+    readable_ = net::Event(base, socket_, EV_READ | EV_PERSIST, [this] { on_readable(); });
+    writable_ = net::Event(base, socket_, EV_WRITE | EV_PERSIST, [this] { on_writable(); });
     if (::connect(socket_, reinterpret_cast<const sockaddr*>(&to.storage), to.size) == 0 ||
         errno == EINPROGRESS) {
       writable_.enable();
@@ -45,7 +45,7 @@ PeerConnection::PeerConnection(const network::EventBase& base, const SocketAddre
   }
   // Reported from the loop, like every other failure.
   const int error = errno;
-  writable_ = network::Event(base, -1, 0, [this, error] { down(std::strerror(error), error); });
+  writable_ = net::Event(base, -1, 0, [this, error] { down(std::strerror(error), error); });
   writable_.enable_after(0);
 }
 
@@ -84,9 +84,9 @@ std::size_t PeerConnection::deliver(std::int32_t seqid, const std::string& frame
   wire::peer::Peer_deliver_pargs arguments;
   arguments.frame = &frame;
   out_.reserve(frame.size() + 64);
-  const std::size_t begin = network::begin_frame(out_);
+  const std::size_t begin = net::begin_frame(out_);
   writer_.write(out_, apache::thrift::protocol::T_CALL, "deliver", seqid, arguments);
-  network::end_frame(out_, begin);
+  net::end_frame(out_, begin);
   out_sent_ = 0;
   const std::size_t bytes = out_.size();
   // The loop sends it, so that a broken connection is never reported from within this call.
@@ -117,14 +117,14 @@ void PeerConnection::on_readable() {
 
 void PeerConnection::take_answers() {
   std::size_t at = 0;
-  while (socket_ >= 0 && in_.size() - at >= network::frame_header_bytes) {
+  while (socket_ >= 0 && in_.size() - at >= net::frame_header_bytes) {
     const auto* const begin = reinterpret_cast<const std::uint8_t*>(in_.data()) + at;
-    const std::uint32_t size = network::load_u32(begin);
+    const std::uint32_t size = net::load_u32(begin);
     if (size > answer_bytes_max)
       return down(fmt::format("it announced an answer of {} bytes: no vow listens there", size));
-    if (in_.size() - at < network::frame_header_bytes + size) break;
-    at += network::frame_header_bytes + size;
-    const auto head = reader_.begin(network::Bytes(begin + network::frame_header_bytes, size));
+    if (in_.size() - at < net::frame_header_bytes + size) break;
+    at += net::frame_header_bytes + size;
+    const auto head = reader_.begin(net::Bytes(begin + net::frame_header_bytes, size));
     if (!head || head->type != apache::thrift::protocol::T_REPLY)
       return down("its answer does not match the request: no vow listens there, or an older one");
     wire::peer::Delivered answer;

@@ -11,9 +11,9 @@
 #include <functional>
 #include <string>
 
+#include "coordinator/cluster/peers/resolver.h"
 #include "coordinator/common/net/events.h"
 #include "coordinator/common/net/message.h"
-#include "coordinator/cluster/peers/resolver.h"
 #include "thrift/gen/peer/peer_types.h"
 
 namespace vow::peers {
@@ -30,7 +30,7 @@ class PeerConnection {
   };
 
   // Begins to connect. The kernel gives up the connection if data is not acknowledged for `lost_after_ms`.
-  PeerConnection(const network::EventBase& base, const SocketAddress& to, std::uint64_t lost_after_ms,
+  PeerConnection(const net::EventBase& base, const SocketAddress& to, std::uint64_t lost_after_ms,
                  Owner owner);
   ~PeerConnection() { close(); }
   PeerConnection(const PeerConnection&) = delete;
@@ -53,10 +53,10 @@ class PeerConnection {
   const Owner owner_;
   int socket_ = -1;
   bool open_ = false;
-  network::Event readable_;
-  network::Event writable_;
-  network::MessageReader reader_;
-  network::MessageWriter writer_;
+  net::Event readable_;
+  net::Event writable_;
+  net::MessageReader reader_;
+  net::MessageWriter writer_;
   std::string out_;  // the frame that is being sent, from out_sent_ on
   std::size_t out_sent_ = 0;
   std::string in_;

@@ -47,19 +47,19 @@ void PeerLink::set_address(const std::string& address) {
 void PeerLink::heard_from() {
   if (state_ == State::connected && flights_.empty() && connection_->has_room()) return send({});
   if (state_ != State::waiting || address_.empty()) return;
-  const std::uint64_t waited_ms = network::steady_ms() - state_since_ms_;
+  const std::uint64_t waited_ms = net::steady_ms() - state_since_ms_;
   timer_.enable_after(waited_ms < retry_ms_min ? retry_ms_min - waited_ms : 0);
 }
 
 void PeerLink::wait(std::uint64_t ms) {
   state_ = State::waiting;
-  state_since_ms_ = network::steady_ms();
+  state_since_ms_ = net::steady_ms();
   timer_.enable_after(ms);
 }
 
 void PeerLink::attempt() {
   state_ = State::connecting;
-  state_since_ms_ = network::steady_ms();
+  state_since_ms_ = net::steady_ms();
   closed_.reset();
   timer_.enable_after(context_.options.connect_ms_max);
   const auto address = parse_peer_address(address_);
@@ -99,7 +99,7 @@ void PeerLink::on_answer(std::int32_t seqid, const wire::peer::Delivered& answer
   flights_.erase(found);
   in_flight_.bytes -= flight.bytes;
   in_flight_.chunks -= flight.chunks;
-  progress_ms_ = network::steady_ms();
+  progress_ms_ = net::steady_ms();
   context_.answered(peer_, address_, answer, flight.sent_ms);
 
   if (answer.verdict != Verdict::taken && flight.messages > 0)
@@ -165,7 +165,7 @@ void PeerLink::send(const PeerQueue::Batch& batch) {
   const std::int32_t seqid = next_seqid_;
   next_seqid_ = next_seqid_ == INT32_MAX ? 1 : next_seqid_ + 1;
   const std::size_t bytes = connection_->deliver(seqid, frame.take());
-  last_sent_ms_ = network::steady_ms();
+  last_sent_ms_ = net::steady_ms();
   if (flights_.empty()) progress_ms_ = last_sent_ms_;
   flights_.emplace(seqid, Flight{batch.bytes, batch.messages.size(), batch.chunks, last_sent_ms_});
   in_flight_.bytes += batch.bytes;
@@ -179,7 +179,7 @@ void PeerLink::send(const PeerQueue::Batch& batch) {
 
 void PeerLink::on_timer() {
   const PeerLinkOptions& options = context_.options;
-  const std::uint64_t now = network::steady_ms();
+  const std::uint64_t now = net::steady_ms();
   switch (state_) {
     case State::waiting:
       return attempt();

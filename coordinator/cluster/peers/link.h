@@ -22,11 +22,11 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
 #include "coordinator/cluster/peers/codec.h"
 #include "coordinator/cluster/peers/connection.h"
 #include "coordinator/cluster/peers/identity.h"
 #include "coordinator/cluster/peers/queue.h"
+#include "coordinator/common/base/random.h"
 
 namespace vow::peers {
 
@@ -104,7 +104,7 @@ class PeerLink {
  public:
   // What all links share.
   struct Context {
-    const network::EventBase& base;
+    const net::EventBase& base;
     const PeerLinkOptions& options;
     PeerResolver& resolver;
     std::function<FrameHeader(NodeId to)> header;
@@ -159,7 +159,7 @@ class PeerLink {
   std::string address_;
 
   State state_ = State::waiting;
-  network::Event timer_;
+  net::Event timer_;
   std::uint64_t backoff_ms_;
   std::uint64_t attempts_ = 0;
   std::uint64_t state_since_ms_ = 0;

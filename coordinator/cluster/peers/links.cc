@@ -107,7 +107,7 @@ PeerLinks::Admission PeerLinks::heard_from(const FrameHeader& header) {
   Peer& peer = found->second;
   if (peer.identity.address().empty()) peer.identity.look_at(header.address);
   const PeerIdentity::Decision word =
-      peer.identity.heard({header.process, header.address, header.confirmed}, network::steady_ms());
+      peer.identity.heard({header.process, header.address, header.confirmed}, net::steady_ms());
   const bool is_greeted = word == PeerIdentity::Decision::take || word == PeerIdentity::Decision::greet;
   const bool is_news = !is_greeted || !peer.outbox->is_online() || peer.says.peer != header.address;
   if (is_greeted) {
@@ -159,13 +159,13 @@ void PeerLinks::answered(NodeId node, const std::string& address, const wire::pe
   found->second.identity.answered(address, process, asked_ms);
   const bool is_other = node == options_.self && options_.process != 0 && process != options_.process;
   if (!replaced_ && (is_other || answer.verdict == Verdict::duplicate))
-    replaced_ = Replaced{is_other ? address : answer.other, network::steady_ms()};
+    replaced_ = Replaced{is_other ? address : answer.other, net::steady_ms()};
 }
 
 std::optional<std::string> PeerLinks::replaced_by() const {
   constexpr std::uint64_t told_after_ms = 1'000;
   const std::lock_guard lock(mutex_);
-  if (!replaced_ || network::steady_ms() < replaced_->at_ms + told_after_ms) return std::nullopt;
+  if (!replaced_ || net::steady_ms() < replaced_->at_ms + told_after_ms) return std::nullopt;
   return replaced_->by;
 }
 
@@ -175,8 +175,8 @@ bool PeerLinks::old_address_is_left() const {
   if (self == peers_.end()) return true;
   if (replaced_) return false;
   const PeerIdentity& old = self->second.identity;
-  return old.process() == options_.process || old.is_closed(network::steady_ms()) ||
-         old.is_deserted(network::steady_ms());
+  return old.process() == options_.process || old.is_closed(net::steady_ms()) ||
+         old.is_deserted(net::steady_ms());
 }
 
 machine::Members PeerLinks::what_peers_say() const {
@@ -252,7 +252,7 @@ PeerLink::Context PeerLinks::link_context() {
                 const std::lock_guard lock(mutex_);
                 const auto found = peers_.find(peer);
                 if (found != peers_.end())
-                  found->second.identity.unanswered(address, silence, network::steady_ms());
+                  found->second.identity.unanswered(address, silence, net::steady_ms());
               },
           .log = options_.log};
 }

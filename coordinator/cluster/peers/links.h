@@ -22,12 +22,12 @@
 #include <thread>
 #include <vector>
 
-#include "coordinator/state/machine/members.h"
+#include "coordinator/cluster/peers/link.h"
+#include "coordinator/cluster/peers/resolver.h"
 #include "coordinator/common/net/events.h"
 #include "coordinator/common/net/throttled_log.h"
 #include "coordinator/node/transport.h"
-#include "coordinator/cluster/peers/link.h"
-#include "coordinator/cluster/peers/resolver.h"
+#include "coordinator/state/machine/members.h"
 
 namespace vow::peers {
 
@@ -119,9 +119,9 @@ class PeerLinks final : public node::Transport {
   void complain_of_duplicate(const FrameHeader& header, const Peer& peer);
 
   const Options options_;
-  network::ThrottledLog complain_;
+  net::ThrottledLog complain_;
   std::atomic<std::uint64_t> cell_;
-  network::EventBase base_;
+  net::EventBase base_;
 
   mutable std::mutex mutex_;  // guards what follows
   std::map<NodeId, Peer> peers_;
@@ -134,7 +134,7 @@ class PeerLinks final : public node::Transport {
   Random random_;  // used on the loop only, like all that follows
   std::set<NodeId> other_voters_;
   std::map<NodeId, std::unique_ptr<PeerLink>> links_;
-  network::Wake wake_;
+  net::Wake wake_;
   PeerResolver resolver_;  // its answers need all of the above
   std::thread thread_;
 };

@@ -12,8 +12,8 @@
 
 #include <sys/socket.h>
 
-#include "coordinator/common/base/result.h"
 #include "coordinator/cluster/peers/address.h"
+#include "coordinator/common/base/result.h"
 
 namespace vow::peers {
 

@@ -126,8 +126,8 @@ Verdict::type PeerService::take_from(FrameReader& reader) {
 
 void PeerService::complain(const std::string& what) { log_("refused a peer's frame: " + what); }
 
-network::ServerOptions peer_server_options() {
-  network::ServerOptions options;
+net::ServerOptions peer_server_options() {
+  net::ServerOptions options;
   options.thread_name = "vow-peer-in";
   options.frame_bytes_max = peer_frame_bytes_max + 1024;
   options.string_bytes_max = peer_frame_bytes_max;

@@ -1,5 +1,5 @@
 // The server side of the peer port. It takes other nodes' frames, and their questions before there is a cell.
-// To run it, serve a PeerAsyncProcessor of it with network::Server and peer_server_options().
+// To run it, serve a PeerAsyncProcessor of it with net::Server and peer_server_options().
 //
 // A frame for another node or from another cell is refused, and logged now and then. It means that two nodes
 // have one identity, or that an address now belongs to somebody else.
@@ -13,10 +13,10 @@
 #include <string>
 #include <vector>
 
+#include "coordinator/cluster/peers/links.h"
 #include "coordinator/common/net/server.h"
 #include "coordinator/common/net/throttled_log.h"
 #include "coordinator/node/transport.h"
-#include "coordinator/cluster/peers/links.h"
 #include "thrift/gen/peer/Peer.h"
 
 namespace vow::peers {
@@ -57,7 +57,7 @@ class PeerService final : public wire::peer::PeerCobSvIf {
 
   const NodeId self_;
   const std::uint64_t process_;
-  network::ThrottledLog log_;
+  net::ThrottledLog log_;
 
   std::shared_mutex delivery_;  // guards these two; shared while a frame is delivered
   PeerLinks* links_ = nullptr;
@@ -70,6 +70,6 @@ class PeerService final : public wire::peer::PeerCobSvIf {
 };
 
 // Options that allow frames as large as peers send them.
-[[nodiscard]] network::ServerOptions peer_server_options();
+[[nodiscard]] net::ServerOptions peer_server_options();
 
 }  // namespace vow::peers

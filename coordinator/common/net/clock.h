@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <ctime>
 
-namespace vow::network {
+namespace vow::net {
 
 [[nodiscard]] inline std::uint64_t clock_ms(clockid_t clock) {
   timespec now{};
@@ -15,4 +15,4 @@ namespace vow::network {
 // Several times cheaper, but sometimes a few milliseconds behind. Never compare it with steady_ms().
 [[nodiscard]] inline std::uint64_t coarse_ms() { return clock_ms(CLOCK_MONOTONIC_COARSE); }
 
-}  // namespace vow::network
+}  // namespace vow::net

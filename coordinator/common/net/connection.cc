@@ -8,7 +8,7 @@
 
 #include "coordinator/common/net/io_thread.h"
 
-namespace vow::network {
+namespace vow::net {
 
 namespace {
 
@@ -171,4 +171,4 @@ void Connection::sweep(std::uint64_t now_ms) {
   if (calls_in_flight_ == 0 && unsent() == 0 && now_ms - active_ms_ > options.idle_ms) close();
 }
 
-}  // namespace vow::network
+}  // namespace vow::net

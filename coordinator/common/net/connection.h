@@ -21,7 +21,7 @@
 #include "coordinator/common/net/server_core.h"
 #include "coordinator/common/net/socket.h"
 
-namespace vow::network {
+namespace vow::net {
 
 class IoThread;
 
@@ -86,4 +86,4 @@ class Connection {
   std::uint64_t active_ms_ = 0;
 };
 
-}  // namespace vow::network
+}  // namespace vow::net

@@ -8,7 +8,7 @@
 
 #include "coordinator/common/base/check.h"
 
-namespace vow::network {
+namespace vow::net {
 
 EventBase::EventBase() {
   event_config* config = event_config_new();
@@ -71,4 +71,4 @@ void Wake::wake() const {
             "cannot write an eventfd: {}", std::strerror(errno));
 }
 
-}  // namespace vow::network
+}  // namespace vow::net

@@ -8,7 +8,7 @@
 
 #include <event2/event.h>
 
-namespace vow::network {
+namespace vow::net {
 
 // An event loop that one thread runs. It takes no locks, so other threads can only wake it, by a Wake.
 class EventBase {
@@ -60,4 +60,4 @@ class Wake {
   Event event_;
 };
 
-}  // namespace vow::network
+}  // namespace vow::net

@@ -8,7 +8,7 @@
 
 #include "coordinator/common/net/message.h"
 
-namespace vow::network {
+namespace vow::net {
 
 class FrameCutter {
  public:
@@ -84,4 +84,4 @@ class FrameCutter {
   std::size_t wanted_ = 0;  // the incomplete frame is whole once this many bytes are kept
 };
 
-}  // namespace vow::network
+}  // namespace vow::net

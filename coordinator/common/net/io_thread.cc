@@ -8,7 +8,7 @@
 
 #include "coordinator/common/base/check.h"
 
-namespace vow::network {
+namespace vow::net {
 
 namespace {
 
@@ -160,4 +160,4 @@ void IoThread::sweep() {
   sweeper_.enable_after(sweep_every_ms_);
 }
 
-}  // namespace vow::network
+}  // namespace vow::net

@@ -17,7 +17,7 @@
 #include "coordinator/common/net/events.h"
 #include "coordinator/common/net/server_core.h"
 
-namespace vow::network {
+namespace vow::net {
 
 class IoThread final : public Io {
  public:
@@ -86,4 +86,4 @@ class IoThread final : public Io {
   std::thread thread_;
 };
 
-}  // namespace vow::network
+}  // namespace vow::net

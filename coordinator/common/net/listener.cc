@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <sys/socket.h>
 
-namespace vow::network {
+namespace vow::net {
 
 namespace {
 
@@ -73,4 +73,4 @@ void Listener::admit(Socket accepted) {
   io->post([io, carried] { io->adopt(std::move(*carried)); });
 }
 
-}  // namespace vow::network
+}  // namespace vow::net

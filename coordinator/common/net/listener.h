@@ -8,7 +8,7 @@
 
 #include "coordinator/common/net/io_thread.h"
 
-namespace vow::network {
+namespace vow::net {
 
 class Listener {
  public:
@@ -32,4 +32,4 @@ class Listener {
   Event retry_;
 };
 
-}  // namespace vow::network
+}  // namespace vow::net

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace vow::network {
+namespace vow::net {
 
 namespace protocol = apache::thrift::protocol;
 using apache::thrift::transport::TTransportException;
@@ -103,4 +103,4 @@ void end_frame(std::string& out, std::size_t begin) {
   store_u32(out.data() + begin, static_cast<std::uint32_t>(out.size() - begin - frame_header_bytes));
 }
 
-}  // namespace vow::network
+}  // namespace vow::net

@@ -15,7 +15,7 @@
 #include <thrift/protocol/TBinaryProtocol.h>
 #include <thrift/transport/TBufferTransports.h>
 
-namespace vow::network {
+namespace vow::net {
 
 inline constexpr std::size_t frame_header_bytes = 4;
 
@@ -120,4 +120,4 @@ void store_u32(char* to, std::uint32_t value);
 [[nodiscard]] std::size_t begin_frame(std::string& out);
 void end_frame(std::string& out, std::size_t begin);
 
-}  // namespace vow::network
+}  // namespace vow::net

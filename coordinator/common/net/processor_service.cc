@@ -5,7 +5,7 @@
 
 #include <thrift/Thrift.h>
 
-namespace vow::network {
+namespace vow::net {
 
 namespace {
 
@@ -73,4 +73,4 @@ std::shared_ptr<Service> serve_processor(std::shared_ptr<TAsyncProcessor> proces
   return std::make_shared<ProcessorService>(std::move(processor), limits);
 }
 
-}  // namespace vow::network
+}  // namespace vow::net

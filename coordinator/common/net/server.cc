@@ -7,7 +7,7 @@
 #include "coordinator/common/net/listener.h"
 #include "coordinator/common/net/processor_service.h"
 
-namespace vow::network {
+namespace vow::net {
 
 void DropLog::line(std::string_view text) {
   const std::lock_guard lock(mutex_);
@@ -92,4 +92,4 @@ void Server::stop() { running_.reset(); }
 
 ServerFigures Server::figures() const { return running_ ? running_->figures() : ServerFigures{}; }
 
-}  // namespace vow::network
+}  // namespace vow::net

@@ -31,7 +31,7 @@
 #include "coordinator/common/base/result.h"
 #include "coordinator/common/net/service.h"
 
-namespace vow::network {
+namespace vow::net {
 
 struct ServerOptions {
   std::string address = "127.0.0.1";  // IPv4, IPv6 or a host's name
@@ -107,4 +107,4 @@ class Server {
   std::unique_ptr<Running> running_;
 };
 
-}  // namespace vow::network
+}  // namespace vow::net

@@ -10,7 +10,7 @@
 #include "coordinator/common/net/clock.h"
 #include "coordinator/common/net/server.h"
 
-namespace vow::network {
+namespace vow::net {
 
 // Bytes of all connections together.
 class MemoryBudget {
@@ -82,4 +82,4 @@ struct IoFigures {
   Count bytes_out;
 };
 
-}  // namespace vow::network
+}  // namespace vow::net

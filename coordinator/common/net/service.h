@@ -18,7 +18,7 @@
 
 #include "coordinator/common/base/call_id.h"
 
-namespace vow::network {
+namespace vow::net {
 
 // One I/O thread, as services see it.
 class Io {
@@ -59,4 +59,4 @@ class Service {
   virtual void end_of_burst(Io& io) = 0;
 };
 
-}  // namespace vow::network
+}  // namespace vow::net

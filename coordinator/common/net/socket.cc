@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-namespace vow::network {
+namespace vow::net {
 
 namespace {
 
@@ -95,4 +95,4 @@ void set_connection_options(const Socket& socket) {
   set_option(socket, IPPROTO_TCP, TCP_KEEPCNT, 3);
 }
 
-}  // namespace vow::network
+}  // namespace vow::net

@@ -7,7 +7,7 @@
 
 #include "coordinator/common/base/result.h"
 
-namespace vow::network {
+namespace vow::net {
 
 class Socket {
  public:
@@ -34,4 +34,4 @@ class Socket {
 // Makes the socket send small messages at once, and detect half-open connections even while it is idle.
 void set_connection_options(const Socket& socket);
 
-}  // namespace vow::network
+}  // namespace vow::net

@@ -11,7 +11,7 @@
 
 #include <fmt/format.h>
 
-namespace vow::network {
+namespace vow::net {
 
 // Thread-safe.
 class ThrottledLog {
@@ -43,4 +43,4 @@ class ThrottledLog {
   std::uint64_t kept_back_ = 0;
 };
 
-}  // namespace vow::network
+}  // namespace vow::net

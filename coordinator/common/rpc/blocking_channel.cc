@@ -29,7 +29,7 @@ BlockingChannel::BlockingChannel(const BlockingChannelOptions& options)
 
 void BlockingChannel::call_and_wait(CallFrame& frame, CallTimeout timeout, const CallDone& done) {
   const std::uint64_t deadline_ms =
-      network::steady_ms() + static_cast<std::uint64_t>(std::max<std::int64_t>(timeout.count(), 0));
+      net::steady_ms() + static_cast<std::uint64_t>(std::max<std::int64_t>(timeout.count(), 0));
   const auto fail = [&](CallFailure::Kind kind, const std::string& why) {
     const CallFailure failure{
         kind, fmt::format("the call to {} port {} failed: {}", options_.host, options_.port, why)};
@@ -64,7 +64,7 @@ std::string BlockingChannel::connect(std::uint64_t deadline_ms) {
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(found, ::freeaddrinfo);
   std::string why;
   for (const addrinfo* to = found; to != nullptr; to = to->ai_next) {
-    socket_ = network::Socket(::socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    socket_ = net::Socket(::socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (::connect(socket_.get(), to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS) {
       why = std::strerror(errno);
       continue;
@@ -75,7 +75,7 @@ std::string BlockingChannel::connect(std::uint64_t deadline_ms) {
     ::getsockopt(socket_.get(), SOL_SOCKET, SO_ERROR, &failed, &size);
     if (failed != 0) why = std::strerror(failed);
     if (!why.empty()) continue;
-    network::set_connection_options(socket_);
+    net::set_connection_options(socket_);
     return {};
   }
   disconnect();
@@ -108,9 +108,9 @@ std::string BlockingChannel::receive(std::int32_t seqid, std::uint64_t deadline_
     if (got < 0) return std::strerror(errno);
     if (got == 0) return "the server closed the connection";
     bool is_sound = true;
-    const network::Bytes arrived(reinterpret_cast<const std::uint8_t*>(buffer_.data()),
-                                 static_cast<std::size_t>(got));
-    const auto status = cutter_.feed(arrived, [&](network::Bytes message) {
+    const net::Bytes arrived(reinterpret_cast<const std::uint8_t*>(buffer_.data()),
+                             static_cast<std::size_t>(got));
+    const auto status = cutter_.feed(arrived, [&](net::Bytes message) {
       const auto head = read_answer_head(reader_, message);
       is_sound = head.has_value();
       if (head && head->seqid == seqid && !is_done) {
@@ -119,7 +119,7 @@ std::string BlockingChannel::receive(std::int32_t seqid, std::uint64_t deadline_
       }
       return is_sound;
     });
-    if (!is_sound || status != network::FrameCutter::Status::fed) return "what came back is no answer";
+    if (!is_sound || status != net::FrameCutter::Status::fed) return "what came back is no answer";
     if (is_done) return {};
   }
 }
@@ -127,7 +127,7 @@ std::string BlockingChannel::receive(std::int32_t seqid, std::uint64_t deadline_
 std::string BlockingChannel::wait_for(short what, std::uint64_t deadline_ms) const {
   pollfd waited{socket_.get(), what, 0};
   while (true) {
-    const std::uint64_t now_ms = network::steady_ms();
+    const std::uint64_t now_ms = net::steady_ms();
     if (now_ms >= deadline_ms) return std::string(too_late);
     const int ready =
         ::poll(&waited, 1, static_cast<int>(std::min<std::uint64_t>(deadline_ms - now_ms, 60'000)));
@@ -137,8 +137,8 @@ std::string BlockingChannel::wait_for(short what, std::uint64_t deadline_ms) con
 }
 
 void BlockingChannel::disconnect() {
-  socket_ = network::Socket();
-  cutter_ = network::FrameCutter(options_.frame_bytes_max);
+  socket_ = net::Socket();
+  cutter_ = net::FrameCutter(options_.frame_bytes_max);
 }
 
 }  // namespace vow::rpc

@@ -14,7 +14,7 @@ namespace vow::rpc {
 struct BlockingChannelOptions {
   std::string host = "127.0.0.1";  // IPv4, IPv6 or a name
   std::uint16_t port = 0;
-  network::MessageLimits limits{};
+  net::MessageLimits limits{};
   std::uint32_t frame_bytes_max = 16u << 20;
 };
 
@@ -39,9 +39,9 @@ class BlockingChannel final : public Caller {
   void disconnect();
 
   const BlockingChannelOptions options_;
-  network::Socket socket_;
-  network::FrameCutter cutter_;
-  network::MessageReader reader_;
+  net::Socket socket_;
+  net::FrameCutter cutter_;
+  net::MessageReader reader_;
   std::string buffer_;
   std::int32_t next_seqid_ = 1;
 };

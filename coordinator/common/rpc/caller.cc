@@ -26,13 +26,13 @@ CallFrame& CallFrame::of_this_thread() {
   return frame;
 }
 
-std::optional<AnswerHead> read_answer_head(network::MessageReader& reader, network::Bytes message) {
+std::optional<AnswerHead> read_answer_head(net::MessageReader& reader, net::Bytes message) {
   const auto head = reader.begin(message);
   if (!head || (head->type != protocol::T_REPLY && head->type != protocol::T_EXCEPTION)) return std::nullopt;
   return AnswerHead{head->seqid, head->type == protocol::T_EXCEPTION};
 }
 
-void give_answer(network::MessageReader& reader, const AnswerHead& head, const CallDone& done) {
+void give_answer(net::MessageReader& reader, const AnswerHead& head, const CallDone& done) {
   if (!head.is_exception) return done({&reader, nullptr});
   TApplicationException exception;
   CallFailure failure;

@@ -37,19 +37,19 @@ class CallFrame {
   [[nodiscard]] static CallFrame& encode(std::string_view method, const Args& args) {
     CallFrame& frame = of_this_thread();
     frame.bytes_.clear();
-    const std::size_t begin = network::begin_frame(frame.bytes_);
+    const std::size_t begin = net::begin_frame(frame.bytes_);
     frame.writer_.write(frame.bytes_, apache::thrift::protocol::T_CALL, method, 0, args);
-    network::end_frame(frame.bytes_, begin);
-    frame.seqid_at_ = begin + network::frame_header_bytes + 8 + method.size();
+    net::end_frame(frame.bytes_, begin);
+    frame.seqid_at_ = begin + net::frame_header_bytes + 8 + method.size();
     return frame;
   }
   void set_seqid(std::int32_t seqid) {
-    network::store_u32(bytes_.data() + seqid_at_, static_cast<std::uint32_t>(seqid));
+    net::store_u32(bytes_.data() + seqid_at_, static_cast<std::uint32_t>(seqid));
   }
   [[nodiscard]] std::string_view bytes() const { return bytes_; }
   // The name stands after the frame's length, the version and its own length, and before the seqid.
   [[nodiscard]] std::string_view method() const {
-    constexpr std::size_t at = network::frame_header_bytes + 8;
+    constexpr std::size_t at = net::frame_header_bytes + 8;
     return bytes().substr(at, seqid_at_ - at);
   }
   [[nodiscard]] std::size_t seqid_at() const { return seqid_at_; }
@@ -57,14 +57,14 @@ class CallFrame {
  private:
   static CallFrame& of_this_thread();
 
-  network::MessageWriter writer_;
+  net::MessageWriter writer_;
   std::string bytes_;
   std::size_t seqid_at_ = 0;
 };
 
 // An answer, to be read before the callback returns; or why there is none.
 struct CallOutcome {
-  network::MessageReader* answer = nullptr;
+  net::MessageReader* answer = nullptr;
   const CallFailure* failure = nullptr;
 };
 using CallDone = std::function<void(const CallOutcome&)>;
@@ -84,9 +84,8 @@ struct AnswerHead {
   std::int32_t seqid = 0;
   bool is_exception = false;
 };
-[[nodiscard]] std::optional<AnswerHead> read_answer_head(network::MessageReader& reader,
-                                                         network::Bytes message);
+[[nodiscard]] std::optional<AnswerHead> read_answer_head(net::MessageReader& reader, net::Bytes message);
 // Calls `done` with the answer that follows the head; or with a failure, if it is an exception.
-void give_answer(network::MessageReader& reader, const AnswerHead& head, const CallDone& done);
+void give_answer(net::MessageReader& reader, const AnswerHead& head, const CallDone& done);
 
 }  // namespace vow::rpc

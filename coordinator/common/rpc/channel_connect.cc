@@ -29,7 +29,7 @@ struct Channel::Link::Resolving {
 };
 
 void Channel::Link::resolve() {
-  connect_by_ms_ = network::coarse_ms() + options_.connect_ms_max;
+  connect_by_ms_ = net::coarse_ms() + options_.connect_ms_max;
   addrinfo hints{};
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = SOCK_STREAM;
@@ -61,11 +61,11 @@ void Channel::Link::resolved(const addrinfo* found, const std::string& why) {
 }
 
 void Channel::Link::connect(const addrinfo& to) {
-  socket_ = network::Socket(::socket(to.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  socket_ = net::Socket(::socket(to.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!socket_.is_open()) return broke(fmt::format("no socket to be had: {}", std::strerror(errno)));
-  network::set_connection_options(socket_);
-  readable_ = network::Event(reactor_.base(), socket_.get(), EV_READ | EV_PERSIST, [this] { readable(); });
-  writable_ = network::Event(reactor_.base(), socket_.get(), EV_WRITE | EV_PERSIST, [this] { writable(); });
+  net::set_connection_options(socket_);
+  readable_ = net::Event(reactor_.base(), socket_.get(), EV_READ | EV_PERSIST, [this] { readable(); });
+  writable_ = net::Event(reactor_.base(), socket_.get(), EV_WRITE | EV_PERSIST, [this] { writable(); });
   if (::connect(socket_.get(), to.ai_addr, to.ai_addrlen) == 0 || errno == EINPROGRESS)
     return writable_.enable();
   broke(fmt::format("cannot connect to {}: {}", where(), std::strerror(errno)));
@@ -96,9 +96,9 @@ void Channel::Link::close() {
   if (!staged_.empty()) take_staged();
   broke("the channel was closed");
   reactor_.forget(*this);
-  readable_ = network::Event();
-  writable_ = network::Event();
-  timer_ = network::Event();
+  readable_ = net::Event();
+  writable_ = net::Event();
+  timer_ = net::Event();
 }
 
 }  // namespace vow::rpc

@@ -51,7 +51,7 @@ std::string Channel::Link::objection_to_more() const {
 }
 
 void Channel::Link::call(CallFrame& frame, CallTimeout timeout, CallDone done) {
-  const std::uint64_t now_ms = network::coarse_ms();
+  const std::uint64_t now_ms = net::coarse_ms();
   const std::uint64_t deadline_ms =
       now_ms + static_cast<std::uint64_t>(std::max<std::int64_t>(timeout.count(), 0));
   CallFailure failure;
@@ -97,7 +97,7 @@ void Channel::Link::take_staged() {
     if (failure.what.empty()) {
       for (Staged& call : staged_) {
         const std::int32_t seqid = add(call.deadline_ms, call.bytes, std::move(call.done));
-        network::store_u32(staged_bytes_.data() + call.seqid_at, static_cast<std::uint32_t>(seqid));
+        net::store_u32(staged_bytes_.data() + call.seqid_at, static_cast<std::uint32_t>(seqid));
       }
       if (out_.empty())
         out_.swap(staged_bytes_);
@@ -174,13 +174,13 @@ void Channel::Link::readable() {
     arrived_.clear();
     const auto status = cutter_.feed(
         buffer.first(static_cast<std::size_t>(got)),
-        [&](network::Bytes message) {
+        [&](net::Bytes message) {
           arrived_.push_back(message);
           return true;
         },
         [&] { is_sound = give_answers(); });
     if (!is_sound) return broke(fmt::format("{} sent what is no answer", where()));
-    if (status != network::FrameCutter::Status::fed)
+    if (status != net::FrameCutter::Status::fed)
       return broke(fmt::format("{} sent a frame of a size that is not allowed", where()));
     if (static_cast<std::size_t>(got) < buffer.size()) return;
   }
@@ -215,8 +215,8 @@ bool Channel::Link::give_answers() {
 void Channel::Link::broke(const std::string& why) {
   readable_.disable();
   writable_.disable();
-  socket_ = network::Socket();
-  cutter_ = network::FrameCutter(options_.frame_bytes_max);
+  socket_ = net::Socket();
+  cutter_ = net::FrameCutter(options_.frame_bytes_max);
   sending_.clear();
   taken_ = 0;
   connect_by_ms_ = 0;
@@ -236,7 +236,7 @@ void Channel::Link::broke(const std::string& why) {
       ++figures_.failed_connects;
       const std::uint64_t longest =
           std::min(options_.back_off_ms << std::min(failures_ - 1, 20u), options_.back_off_ms_max);
-      waits_until_ms_ = network::coarse_ms() + longest / 2 + random_.below(longest / 2 + 1);
+      waits_until_ms_ = net::coarse_ms() + longest / 2 + random_.below(longest / 2 + 1);
     }
   }
   for (const PendingCall& call : calls) {
@@ -248,7 +248,7 @@ void Channel::Link::broke(const std::string& why) {
 
 void Channel::Link::expire() {
   timer_at_ms_ = 0;
-  const std::uint64_t now_ms = network::coarse_ms();
+  const std::uint64_t now_ms = net::coarse_ms();
   if (connect_by_ms_ != 0 && now_ms >= connect_by_ms_)
     return broke(fmt::format("no connection to {} within {} ms", where(), options_.connect_ms_max));
   std::vector<PendingCall> calls;
@@ -272,9 +272,9 @@ void Channel::Link::arm_timer() {
       at_ms = earliest_deadline_ms_;
   }
   if (at_ms == 0 || (timer_at_ms_ != 0 && timer_at_ms_ <= at_ms)) return;
-  const std::uint64_t now_ms = network::coarse_ms();
+  const std::uint64_t now_ms = net::coarse_ms();
   if (timer_at_ms_ == 0 && !timer_.is_made())
-    timer_ = network::Event(reactor_.base(), -1, 0, [this] { expire(); });
+    timer_ = net::Event(reactor_.base(), -1, 0, [this] { expire(); });
   timer_.enable_after(at_ms > now_ms ? at_ms - now_ms + 1 : 1);
   timer_at_ms_ = at_ms;
 }

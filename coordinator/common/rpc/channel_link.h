@@ -78,21 +78,21 @@ class Channel::Link final : public Reactor::Member {
   // Used by the reactor's thread alone, which is also the only one that changes `state_`.
   std::vector<Staged> staged_;
   std::string staged_bytes_;
-  std::vector<network::Bytes> arrived_;
+  std::vector<net::Bytes> arrived_;
   struct Answered {
     AnswerHead head;
     CallDone done;
   };
   std::vector<Answered> answered_;
   Random random_;
-  network::Socket socket_;
-  network::Event readable_;
-  network::Event writable_;
-  network::Event timer_;
+  net::Socket socket_;
+  net::Event readable_;
+  net::Event writable_;
+  net::Event timer_;
   std::uint64_t timer_at_ms_ = 0;  // 0: not running
   std::uint64_t connect_by_ms_ = 0;
-  network::FrameCutter cutter_;
-  network::MessageReader reader_;
+  net::FrameCutter cutter_;
+  net::MessageReader reader_;
   std::string sending_;
   std::size_t taken_ = 0;   // bytes of sending_ that the socket has accepted
   std::uint64_t sent_ = 0;  // bytes that it has accepted in this connection

@@ -39,7 +39,7 @@ class Reactor {
 
   [[nodiscard]] bool is_here() const { return std::this_thread::get_id() == thread_.get_id(); }
   // On the thread.
-  [[nodiscard]] const network::EventBase& base() const { return base_; }
+  [[nodiscard]] const net::EventBase& base() const { return base_; }
   [[nodiscard]] std::span<std::uint8_t> read_buffer() { return read_buffer_; }
   [[nodiscard]] evdns_base* resolver();
 
@@ -47,7 +47,7 @@ class Reactor {
   void run();
   void take_posted();
 
-  network::EventBase base_;
+  net::EventBase base_;
   evdns_base* resolver_ = nullptr;  // made when a name is first asked for
   std::vector<std::uint8_t> read_buffer_;
   std::vector<Member*> listed_;
@@ -58,7 +58,7 @@ class Reactor {
   std::vector<Member*> posted_members_;
   std::vector<std::function<void()>> posted_tasks_;
 
-  network::Wake wake_;
+  net::Wake wake_;
   std::thread thread_;
 };
 

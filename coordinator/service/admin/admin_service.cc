@@ -8,7 +8,7 @@
 #include "coordinator/service/txn/txn_view.h"
 #include "coordinator/state/txn/resolve.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 Problem problem_of(raft::Refusal refusal, NodeId node) {
@@ -244,4 +244,4 @@ Result<void, Problem> NodeCoordinator::transfer_leadership(NodeId to) {
   return {};
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

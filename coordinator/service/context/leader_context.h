@@ -14,7 +14,7 @@
 #include "coordinator/state/machine/machine.h"
 #include "coordinator/state/txn/term_clock.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class LeaderContext {
  public:
@@ -42,7 +42,7 @@ class LeaderContext {
   [[nodiscard]] std::uint64_t monotonic_ms() const { return now_.monotonic_ms; }
   // The time of the term's clock. It never goes back, and continues where the last term's clock ended.
   [[nodiscard]] std::uint64_t clock_ms() const {
-    if (VOW_PLANTED(wall_clock_for_term_clock)) return now_.wall_ms;
+    if (VOW_INJECTED_BUG(wall_clock_for_term_clock)) return now_.wall_ms;
     return clock_.now_ms(now_.monotonic_ms);
   }
   [[nodiscard]] bool clock_is_off() const { return clock_.is_off(now_); }
@@ -89,4 +89,4 @@ class LeaderContext {
   };
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace vow::dispatch {
+namespace vow::services {
 
 std::uint64_t backoff_ms(const BackoffOptions& options, std::uint32_t failures, Random& random) {
   VOW_CHECK(failures > 0, "nothing has failed");
@@ -12,4 +12,4 @@ std::uint64_t backoff_ms(const BackoffOptions& options, std::uint32_t failures, 
   return random.between((longest_ms + 1) / 2, longest_ms);
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

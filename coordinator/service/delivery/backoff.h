@@ -5,7 +5,7 @@
 
 #include "coordinator/common/base/random.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 struct BackoffOptions {
   std::uint64_t first_ms = 50;
@@ -16,4 +16,4 @@ struct BackoffOptions {
 // together is not retried together. It is never zero or above the cap. `failures` is at least 1.
 [[nodiscard]] std::uint64_t backoff_ms(const BackoffOptions& options, std::uint32_t failures, Random& random);
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

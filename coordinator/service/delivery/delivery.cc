@@ -6,7 +6,7 @@
 
 #include "coordinator/common/base/bug_injection.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 Resources::Number Delivery::resource_number(const std::string& name) {
   return resources_.intern(name, [&] {
@@ -81,7 +81,7 @@ void Delivery::report(txn::SessionNumber number, const Report& report, std::uint
   const Slot slot = table_.find(report.xid, report.preparation);
   if (slot == no_slot) return;
   const Undelivered& record = table_[slot];
-  if (record.action != report.action && !VOW_PLANTED(report_of_another_action_counts)) return;
+  if (record.action != report.action && !VOW_INJECTED_BUG(report_of_another_action_counts)) return;
   const bool is_in_hand = record.place == Place::in_flight && record.holder == number.value();
   if (!report.done && !is_in_hand) return;
 
@@ -253,4 +253,4 @@ bool Delivery::is_overloaded(const std::string& name) const {
   return number && resources_[*number].all.size() >= options_.backlog_max;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

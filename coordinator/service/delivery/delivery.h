@@ -47,13 +47,13 @@
 
 #include "coordinator/common/base/random.h"
 #include "coordinator/service/delivery/backoff.h"
-#include "coordinator/service/delivery/timer_wheel.h"
-#include "coordinator/service/types/requests.h"
+#include "coordinator/service/delivery/pending_commands.h"
 #include "coordinator/service/delivery/resources.h"
 #include "coordinator/service/delivery/sessions.h"
-#include "coordinator/service/delivery/pending_commands.h"
+#include "coordinator/service/delivery/timer_wheel.h"
+#include "coordinator/service/types/requests.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 struct DeliveryOptions {
   std::uint64_t session_expires_ms = 10'000;  // of silence
@@ -242,4 +242,4 @@ class Delivery {
   Output output_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -6,7 +6,7 @@
 
 #include "coordinator/service/delivery/delivery.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 std::optional<Delivery::Progress> Delivery::for_branch(const txn::Xid& xid,
                                                        const txn::Preparation& preparation) const {
@@ -190,4 +190,4 @@ void Delivery::check_instances() const {
   VOW_CHECK(instances == serves, "{} instances are known, and sessions say {}", instances, serves);
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -2,11 +2,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/checksum.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/checksum.h"
 #include "coordinator/service/delivery/delivery.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 void Delivery::open(txn::SessionNumber number, const OpenSession& request, std::uint64_t now_ms) {
   pass(now_ms);
@@ -92,7 +92,7 @@ void Delivery::poll(const Poll& poll, PollToken token, std::uint64_t now_ms) {
 void Delivery::cut_off(txn::SessionNumber number, std::uint64_t over, std::uint64_t now_ms) {
   pass(now_ms);
   Session* session = sessions_.find(number);
-  if (session == nullptr || session->over != over || VOW_PLANTED(cut_off_unheard)) return;
+  if (session == nullptr || session->over != over || VOW_INJECTED_BUG(cut_off_unheard)) return;
   if (session->poll) answer(*session, Answered::End::commands);  // nobody hears it
   session->last_sign_ms = now_ms_;
   session->is_cut_off = true;
@@ -151,7 +151,7 @@ void Delivery::schedule(Session& session) {
 }
 
 std::uint64_t Delivery::overdue_at_ms(const Session& session) const {
-  if (session.in_flight.empty() || VOW_PLANTED(overdue_reports_awaited)) return Session::never;
+  if (session.in_flight.empty() || VOW_INJECTED_BUG(overdue_reports_awaited)) return Session::never;
   return table_[session.in_flight.front()].when_ms + options_.report_timeout_ms;
 }
 
@@ -210,4 +210,4 @@ void Delivery::end() {
   is_behind_ = false;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -4,7 +4,7 @@
 
 #include "coordinator/service/delivery/delivery.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 void Delivery::tick(std::uint64_t now_ms) {
   pass(now_ms);
@@ -81,4 +81,4 @@ void Delivery::hand_out_ready() {
   }
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -6,7 +6,7 @@
 
 #include "coordinator/service/delivery/pending_commands.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 template <Links Undelivered::*links>
 class SlotList {
@@ -43,4 +43,4 @@ class SlotList {
 using PlaceList = SlotList<&Undelivered::at_place>;
 using AgeList = SlotList<&Undelivered::by_age>;
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 constexpr std::array<std::pair<Policy, std::string_view>, 6> names = {{
@@ -168,4 +168,4 @@ std::unique_ptr<Balancer> make_balancer(Policy policy, Random random) {
   VOW_CHECK(false, "no policy has number {}", static_cast<int>(policy));
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

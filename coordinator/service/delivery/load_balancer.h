@@ -21,7 +21,7 @@
 #include "coordinator/common/base/random.h"
 #include "coordinator/common/types/xid.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 enum class Policy : std::uint8_t {
   round_robin,
@@ -62,4 +62,4 @@ class Balancer {
 
 [[nodiscard]] std::unique_ptr<Balancer> make_balancer(Policy policy, Random random);
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

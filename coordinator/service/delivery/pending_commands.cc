@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 // Other bits than those that choose the bucket.
@@ -85,4 +85,4 @@ Slot UndeliveredTable::take_free() {
   return slot;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

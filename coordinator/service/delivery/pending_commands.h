@@ -14,7 +14,7 @@
 #include "coordinator/common/base/check.h"
 #include "coordinator/state/txn/open_transactions.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 using Slot = std::uint32_t;
 inline constexpr Slot no_slot = ~Slot{0};
@@ -111,4 +111,4 @@ class UndeliveredTable {
   std::size_t size_ = 0;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -9,10 +9,10 @@
 #include <unordered_map>
 #include <vector>
 
-#include "coordinator/service/delivery/load_balancer.h"
 #include "coordinator/service/delivery/intrusive_list.h"
+#include "coordinator/service/delivery/load_balancer.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 struct Resource {
   std::string name;
@@ -89,4 +89,4 @@ class Resources {
   std::unordered_map<std::string, Number> numbers_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -11,11 +11,11 @@
 #include <utility>
 #include <vector>
 
+#include "coordinator/service/delivery/intrusive_list.h"
 #include "coordinator/service/delivery/load_balancer.h"
 #include "coordinator/service/delivery/resources.h"
-#include "coordinator/service/delivery/intrusive_list.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 // The caller's name for a poll that is to be answered.
 using PollToken = vow::Number<struct PollTokenKind>;
@@ -107,4 +107,4 @@ class Sessions {
   std::priority_queue<Wake, std::vector<Wake>, std::greater<>> wakes_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

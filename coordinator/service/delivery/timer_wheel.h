@@ -11,7 +11,7 @@
 
 #include "coordinator/service/delivery/intrusive_list.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class BackoffWheel {
  public:
@@ -61,4 +61,4 @@ class BackoffWheel {
   std::size_t size_ = 0;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

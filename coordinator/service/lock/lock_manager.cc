@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace vow::dispatch {
+namespace vow::services {
 
 wire::LockRequestShown shown(const locks::Entry& entry, const locks::Locks& among) {
   wire::LockRequestShown one;
@@ -90,7 +90,7 @@ void LockManager::look_at(const locks::Entry& entry) {
     const bool has_ended =
         answer.verdict == txn::Verdict::committed || answer.verdict == txn::Verdict::rolled_back ||
         answer.verdict == txn::Verdict::nothing_to_commit || answer.verdict == txn::Verdict::forgotten;
-    if (has_ended && (answer.unfinished == 0 || VOW_PLANTED(lock_released_at_decision)))
+    if (has_ended && (answer.unfinished == 0 || VOW_INJECTED_BUG(lock_released_at_decision)))
       release(entry.request);
     // Its process is gone, so others need not wait for its deadline.
     if (answer.verdict == txn::Verdict::open && all().find(entry.request.lease) == nullptr)
@@ -103,7 +103,7 @@ void LockManager::look_at(const locks::Entry& entry) {
         revoked_at_ms_.try_emplace(entry.request, leader_.monotonic_ms()).first->second;
     const locks::Lease* const lease = all().find(entry.request.lease);
     if (lease == nullptr || leader_.monotonic_ms() >= since_ms + locks::with_margin(lease->ttl_ms) ||
-        VOW_PLANTED(lock_revoked_at_once))
+        VOW_INJECTED_BUG(lock_revoked_at_once))
       release(entry.request);
   }
 }
@@ -133,4 +133,4 @@ void LockManager::end() {
                         {}}});
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

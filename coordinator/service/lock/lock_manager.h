@@ -8,12 +8,12 @@
 #include <set>
 #include <utility>
 
-#include "coordinator/service/txn/deadlock_detector.h"
 #include "coordinator/service/context/leader_context.h"
+#include "coordinator/service/txn/deadlock_detector.h"
 #include "coordinator/service/txn/txn_service.h"
 #include "coordinator/state/lock/leases.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 struct LockOptions {
   std::size_t requests_max = 100'000;  // that hold a lock or wait for one
@@ -71,4 +71,4 @@ class LockManager {
 // A holder or a waiter, for people.
 [[nodiscard]] wire::LockRequestShown shown(const locks::Entry& entry, const locks::Locks& among);
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -7,7 +7,7 @@
 #include "coordinator/common/base/strings.h"
 #include "coordinator/service/node_coordinator.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 constexpr std::uint32_t version_with_locks = 4;
@@ -107,7 +107,7 @@ void NodeCoordinator::renew_lease(const wire::OfLease& request, Done<wire::Lease
     if (lease == nullptr || !leading_->locks().renew(*lease)) return done(no_lease(id));
     done(lease_answer(*lease, machine().locks()));
   };
-  if (VOW_PLANTED(lease_renewed_without_majority)) return confirmed(std::nullopt);
+  if (VOW_INJECTED_BUG(lease_renewed_without_majority)) return confirmed(std::nullopt);
   node_->read(std::move(confirmed));
 }
 
@@ -229,4 +229,4 @@ std::vector<wire::LockShown> NodeCoordinator::list_locks(const wire::ListLocks& 
   return found;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -9,7 +9,7 @@
 #include "coordinator/service/saga/saga_view.h"
 #include "coordinator/state/saga/definition_parser.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 // `step`: which one the question is about.
@@ -232,4 +232,4 @@ void NodeCoordinator::await_saga(const sagas::SagaId& saga, std::uint32_t wait_m
   if (!answer_at_once(saga, done)) leading_->sagas().await(saga, wait_ms, std::move(done));
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

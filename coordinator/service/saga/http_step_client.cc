@@ -4,7 +4,7 @@
 
 #include "coordinator/common/json/json.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 sagas::Answer answer_of(int status, std::string body) {
   using Kind = sagas::Answer::Kind;
@@ -20,4 +20,4 @@ sagas::Answer answer_of(int status, std::string body) {
   return {Kind::error, fmt::format("HTTP status {}{}{}", status, body.empty() ? "" : ": ", body)};
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

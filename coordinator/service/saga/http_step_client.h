@@ -8,7 +8,7 @@
 
 #include "coordinator/state/saga/step_scheduler.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 struct StepRequest {
   std::string call;  // "POST http://flights/book"
@@ -26,4 +26,4 @@ class StepCaller {
 // What a response means. `status` is that of HTTP.
 [[nodiscard]] sagas::Answer answer_of(int status, std::string body);
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -7,7 +7,7 @@
 
 #include "coordinator/state/saga/inputs.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 // How many sagas a new leader takes up in one turn.
@@ -246,4 +246,4 @@ void SagaDriver::send(const sagas::Attempt& attempt) {
       leader_.monotonic_ms());
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -23,7 +23,7 @@
 #include "coordinator/service/txn/txn_service.h"
 #include "coordinator/state/saga/step_scheduler.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class SagaDriver {
  public:
@@ -128,4 +128,4 @@ class SagaDriver {
 // A saga's step in the place of a branch.
 [[nodiscard]] txn::Preparation preparation_of(const sagas::Attempt& attempt);
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

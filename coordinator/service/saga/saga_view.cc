@@ -8,7 +8,7 @@
 #include "coordinator/common/base/units.h"
 #include "coordinator/service/node_coordinator.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using Progress = sagas::Attempts::Progress;
@@ -148,4 +148,4 @@ std::optional<SagaShown> NodeCoordinator::show(const sagas::SagaId& id) const {
   return std::nullopt;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

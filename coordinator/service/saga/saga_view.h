@@ -5,7 +5,7 @@
 #include "coordinator/service/types/recent_sagas.h"
 #include "coordinator/service/types/requests.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 // Why it has turned back; empty: it has not.
 [[nodiscard]] std::string reason_of(const sagas::Saga& saga);
@@ -13,4 +13,4 @@ namespace vow::dispatch {
 [[nodiscard]] SagaShown shown(const sagas::SagaId& id, const sagas::Saga& saga, const Leader* leading);
 [[nodiscard]] SagaShown shown(const RecentSagas::Ended& ended);
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

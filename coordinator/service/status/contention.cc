@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-namespace vow::dispatch {
+namespace vow::services {
 
 void HotRows::sample(const std::vector<const wire::Wait*>& waits) {
   for (auto& [place, average] : waiting_) average *= 1 - weight;
@@ -30,4 +30,4 @@ std::vector<wire::HotRow> HotRows::shown() const {
   return all;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

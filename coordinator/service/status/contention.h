@@ -10,7 +10,7 @@
 
 #include "thrift/gen/client/client_types.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class HotRows {
  public:
@@ -27,4 +27,4 @@ class HotRows {
   std::map<std::pair<std::string, std::string>, double> waiting_;  // by resource and row
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

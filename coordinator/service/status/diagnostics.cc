@@ -10,7 +10,7 @@
 #include "coordinator/common/base/units.h"
 #include "coordinator/service/txn/txn_view.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using Findings = std::vector<wire::Finding>;
@@ -243,4 +243,4 @@ std::vector<wire::Finding> findings_of(const NodeCoordinator& coordinator, const
   return all;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

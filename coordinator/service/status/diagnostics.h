@@ -5,7 +5,7 @@
 
 #include "coordinator/service/node_coordinator.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 // What a leader has seen over the last seconds.
 struct Trends {
@@ -23,4 +23,4 @@ inline constexpr std::size_t findings_max = 20;
 [[nodiscard]] std::vector<wire::Finding> findings_of(const NodeCoordinator& coordinator,
                                                      const Trends& trends);
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -7,7 +7,7 @@
 
 #include "coordinator/service/status/diagnostics.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 void Monitor::applied(const machine::Command& command) {
   if (const auto* decide = std::get_if<txn::Decide>(&command)) last_hour_.committed(*decide);
@@ -110,4 +110,4 @@ std::string Monitor::version() const {
   return fmt::format("{:x}", std::hash<std::string>{}(all));
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

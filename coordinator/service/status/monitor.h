@@ -6,11 +6,11 @@
 #include <deque>
 #include <vector>
 
+#include "coordinator/service/node_coordinator.h"
 #include "coordinator/service/status/contention.h"
 #include "coordinator/service/status/time_series.h"
-#include "coordinator/service/node_coordinator.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class Monitor {
  public:
@@ -52,4 +52,4 @@ class Monitor {
   std::vector<Waiter> waiters_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

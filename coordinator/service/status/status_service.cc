@@ -1,11 +1,11 @@
 // What operators see of a coordinator.
 #include <algorithm>
 
-#include "coordinator/service/status/monitor.h"
 #include "coordinator/service/node_coordinator.h"
+#include "coordinator/service/status/monitor.h"
 #include "coordinator/service/txn/txn_view.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 // What a list may cost, since making it holds up the loop. Each transaction and branch that it looks at costs
@@ -339,4 +339,4 @@ Check NodeCoordinator::check_clock() const {
   return {"clock", true, "the wall clock agrees with those of the members"};
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

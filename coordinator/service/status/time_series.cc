@@ -4,7 +4,7 @@
 
 #include "coordinator/service/types/requests.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 wire::Sample& LastHour::at(std::uint64_t ms) {
   const std::uint64_t second = ms / 1'000;
@@ -41,4 +41,4 @@ wire::Samples LastHour::between(std::uint64_t since_ms, std::uint64_t now_ms) co
   return found;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -10,7 +10,7 @@
 #include "coordinator/state/txn/decision.h"
 #include "thrift/gen/client/client_types.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class LastHour {
  public:
@@ -31,4 +31,4 @@ class LastHour {
   std::map<std::uint64_t, wire::Sample> by_second_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -3,7 +3,7 @@
 #include <set>
 #include <utility>
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 // A transaction may wait in several resources at once, in several processes.
@@ -148,4 +148,4 @@ void Deadlocks::look(std::uint64_t now_ms) {
   look_at_ms_ = now_ms + look_every_ms + (names_ + steps_max - steps_left) / steps_a_ms;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -25,7 +25,7 @@
 #include "coordinator/common/types/xid.h"
 #include "thrift/gen/client/client_types.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 // The deadlocks that were ended last, for people. Their times are those of the monotonic clock.
 struct RecentDeadlocks {
@@ -74,4 +74,4 @@ class Deadlocks {
   RecentDeadlocks recent_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

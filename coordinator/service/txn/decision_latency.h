@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class DecisionTimes {
  public:
@@ -40,4 +40,4 @@ class DecisionTimes {
   std::uint64_t sum_ms_ = 0;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -4,7 +4,7 @@
 #include <limits>
 #include <utility>
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 constexpr std::uint64_t for_ever = std::numeric_limits<std::uint64_t>::max();
@@ -88,4 +88,4 @@ void Waiters::end(const Ask& ask) {
   });
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -10,7 +10,7 @@
 #include "coordinator/common/base/slot_map.h"
 #include "coordinator/service/types/requests.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class Waiters {
  public:
@@ -64,4 +64,4 @@ class Waiters {
   std::map<std::uint64_t, std::vector<txn::Xid>> ends_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

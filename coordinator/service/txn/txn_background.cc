@@ -5,7 +5,7 @@
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/service/txn/txn_service.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 // How many transactions one Finish names. An entry has room for four times as many.
@@ -111,7 +111,7 @@ void Transactions::advance() {
 }
 
 void Transactions::resume(const txn::Xid& xid) {
-  if (!is_resuming() || xid.decided_in() == leader_.term || VOW_PLANTED(done_before_taken_up)) return;
+  if (!is_resuming() || xid.decided_in() == leader_.term || VOW_INJECTED_BUG(done_before_taken_up)) return;
   if (const txn::Decision* decision = leader_.machine.decisions().find(xid)) table_.resume(*decision);
 }
 
@@ -153,4 +153,4 @@ void Transactions::end() {
   });
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

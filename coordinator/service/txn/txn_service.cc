@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 constexpr txn::Answer backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
@@ -166,4 +166,4 @@ std::vector<Limit> Transactions::limits() const {
       {"transactions.undelivered_max", table_.count(txn::State::committing), options_.open.undelivered_max}};
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

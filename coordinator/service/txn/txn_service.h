@@ -7,15 +7,15 @@
 #include <unordered_map>
 #include <vector>
 
-#include "coordinator/service/txn/decision_latency.h"
 #include "coordinator/service/context/leader_context.h"
+#include "coordinator/service/txn/decision_latency.h"
+#include "coordinator/service/txn/outcome_waiters.h"
 #include "coordinator/service/types/limits.h"
 #include "coordinator/service/types/recent_transactions.h"
-#include "coordinator/service/txn/outcome_waiters.h"
 #include "coordinator/state/saga/quota.h"
 #include "coordinator/state/txn/open_transactions.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 struct TransactionsOptions {
   txn::OpenOptions open;
@@ -130,4 +130,4 @@ class Transactions {
   std::size_t resume_slot_ = 0;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

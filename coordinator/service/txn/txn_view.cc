@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using Standing = txn::OpenBranch::Standing;
@@ -187,4 +187,4 @@ TransactionShown shown(const txn::Xid& xid, const txn::Answer& answer) {
   return begin(xid, name(answer.verdict), answer.reason);
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

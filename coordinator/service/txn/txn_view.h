@@ -5,7 +5,7 @@
 #include "coordinator/service/types/recent_transactions.h"
 #include "coordinator/service/types/requests.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 // One that is open, or whose end is being delivered.
 [[nodiscard]] TransactionShown shown(const txn::Xid& xid, const txn::Transaction& transaction,
@@ -26,4 +26,4 @@ namespace vow::dispatch {
 // "3.2 days ahead of": how one clock stands to another.
 [[nodiscard]] std::string distance(std::int64_t ahead_ms);
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

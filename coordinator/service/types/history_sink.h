@@ -15,7 +15,7 @@
 #include "coordinator/state/machine/command.h"
 #include "thrift/gen/client/client_types.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class History {
  public:
@@ -41,4 +41,4 @@ class History {
   }
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-namespace vow::dispatch {
+namespace vow::services {
 
 std::string words_of(const Limit& limit) {
   if (limit.standing() == Limit::Standing::reached)
@@ -25,4 +25,4 @@ std::vector<std::string> LimitWatch::look(const std::vector<Limit>& limits, std:
   return news;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-namespace vow::dispatch {
+namespace vow::services {
 
 struct Limit {
   enum class Standing : std::uint8_t { far, near, reached };
@@ -41,4 +41,4 @@ class LimitWatch {
   std::map<std::string_view, Notice> notices_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -7,7 +7,7 @@
 
 #include "coordinator/state/saga/saga_table.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class RecentSagas {
  public:
@@ -33,4 +33,4 @@ class RecentSagas {
   std::size_t bytes_ = 0;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace vow::dispatch {
+namespace vow::services {
 
 void RecentTransactions::add(Ended ended) {
   if (ended_max_ == 0) return;
@@ -42,4 +42,4 @@ std::optional<bool> RecentTransactions::committed_with(const txn::Xid& xid,
   });
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

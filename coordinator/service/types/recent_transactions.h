@@ -11,7 +11,7 @@
 #include "coordinator/common/base/slot_index.h"
 #include "coordinator/state/txn/open_transactions.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class RecentTransactions {
  public:
@@ -50,4 +50,4 @@ class RecentTransactions {
   SlotIndex index_;           // of ended_; if an xid ended twice, of the later one
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -1,6 +1,6 @@
 #include "coordinator/service/types/requests.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 std::string_view name(Problem::Code code) {
   switch (code) {
@@ -22,4 +22,4 @@ std::string_view name(Problem::Code code) {
   return "unknown";
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -11,13 +11,13 @@
 
 #include "coordinator/common/base/ids.h"
 #include "coordinator/common/base/result.h"
+#include "coordinator/common/types/verdict.h"
 #include "coordinator/state/machine/members.h"
 #include "coordinator/state/saga/records.h"
-#include "coordinator/common/types/verdict.h"
 #include "coordinator/state/txn/open_transactions.h"
 #include "thrift/gen/client/client_types.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 // Why a request was not carried out, unless it is a question about a transaction. The request had no effect,
 // except that with `unknown` it may have had one.
@@ -192,4 +192,4 @@ struct OperatorWord {
   std::string why;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

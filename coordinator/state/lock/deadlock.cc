@@ -39,7 +39,7 @@ std::vector<const Entry*> Locks::awaited_by(const Entry& holder, std::size_t& st
 }
 
 std::vector<std::string> Locks::cycle_of(const Acquire& acquire) const {
-  if ((acquire.holding.empty() && !acquire.transaction) || VOW_PLANTED(lock_deadlock_unseen)) return {};
+  if ((acquire.holding.empty() && !acquire.transaction) || VOW_INJECTED_BUG(lock_deadlock_unseen)) return {};
   std::map<std::string_view, std::string_view> reached_from{{acquire.name, {}}};
   std::size_t steps_left = steps_max;
   for (std::deque<std::string_view> next{acquire.name}; !next.empty(); next.pop_front()) {

@@ -7,7 +7,7 @@ namespace vow::locks {
 Leases::Leases(const Locks& locks, std::uint64_t now_ms) {
   for (std::size_t slot = 0; slot < locks.leases().slots(); ++slot) {
     if (const Lease* const lease = locks.leases().at(slot))
-      opened(*lease, VOW_PLANTED(lease_cut_short_by_new_leader) ? 0 : now_ms);
+      opened(*lease, VOW_INJECTED_BUG(lease_cut_short_by_new_leader) ? 0 : now_ms);
   }
 }
 

@@ -11,7 +11,8 @@ using Kind = Effect::Kind;
 
 // Whether a request may hold the lock together with the one before it in the queue.
 bool joins(const Acquire& request, const Entry& before) {
-  return request.shared && before.is_held() && (before.shared || VOW_PLANTED(lock_shared_with_exclusive));
+  return request.shared && before.is_held() &&
+         (before.shared || VOW_INJECTED_BUG(lock_shared_with_exclusive));
 }
 
 }  // namespace
@@ -77,10 +78,10 @@ Effect Locks::take(const EndLease& end) {
   leases_.erase(lease.mapped());
   Effect effect{.kind = Kind::done};
   const auto requests = by_request_.find(end.lease);
-  if (requests == by_request_.end() || VOW_PLANTED(lock_outlives_lease)) return effect;
+  if (requests == by_request_.end() || VOW_INJECTED_BUG(lock_outlives_lease)) return effect;
   std::vector<Request> ending;
   for (const auto& [number, slot] : requests->second) {
-    if (!entries_.at(slot)->is_held_by_transaction() || VOW_PLANTED(lock_of_transaction_ends_with_lease))
+    if (!entries_.at(slot)->is_held_by_transaction() || VOW_INJECTED_BUG(lock_of_transaction_ends_with_lease))
       ending.push_back({end.lease, number});
   }
   for (const Request& each : ending) remove(each, effect);
@@ -91,7 +92,8 @@ Effect Locks::take(const Acquire& acquire) {
   const auto lease = by_lease_.find(acquire.request.lease);
   if (lease == by_lease_.end()) return {.kind = Kind::no_lease};
   const bool is_new = leases_.edit(lease->second).used.use(acquire.request.number);
-  if (!is_new && !(VOW_PLANTED(lock_granted_after_release) && find(acquire.request) == nullptr)) return {};
+  if (!is_new && !(VOW_INJECTED_BUG(lock_granted_after_release) && find(acquire.request) == nullptr))
+    return {};
   const auto others = queues_.find(acquire.name);
   if (others != queues_.end() && !joins(acquire, *entries_.at(others->second.rbegin()->second))) {
     if (!acquire.queues) return {.kind = Kind::busy};
@@ -133,13 +135,15 @@ Effect Locks::take(const Revoke& revoke) {
 void Locks::grant(const Queue& queue, Queue::const_iterator from, Effect& effect) {
   for (auto at = from; at != queue.end(); ++at) {
     const Entry* before = at == queue.begin() ? nullptr : entries_.at(std::prev(at)->second);
-    if (before != nullptr && VOW_PLANTED(lock_shared_past_queue)) before = entries_.at(queue.begin()->second);
+    if (before != nullptr && VOW_INJECTED_BUG(lock_shared_past_queue))
+      before = entries_.at(queue.begin()->second);
     const Entry& next = *entries_.at(at->second);
     if (next.is_held() || (before != nullptr && !joins(next, *before))) return;
     effect.changed.push_back(next.request);
     waiting_with_locks_.erase({next.request.lease, next.request});
     // Locks are granted in the order of places, so a place serves as a token.
-    const std::uint64_t own = VOW_PLANTED(lock_token_is_of_lease) ? next.request.lease.value() : next.place;
+    const std::uint64_t own =
+        VOW_INJECTED_BUG(lock_token_is_of_lease) ? next.request.lease.value() : next.place;
     const std::uint64_t token = before == nullptr ? own : before->token;
     entries_.edit(at->second).token = token;
     ++held_;

@@ -1,8 +1,8 @@
 #include "coordinator/state/machine/machine.h"
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/bytes.h"
 #include "coordinator/common/base/checksum.h"
-#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/state/machine/lock_fields.h"
 #include "coordinator/state/machine/saga_fields.h"
 
@@ -38,7 +38,7 @@ Effect Machine::apply(storage::LogPosition at, const Command& command) {
       const bool is_first =
           machine.decisions_.would_take(decide.decide.xid, at.term) == txn::Decisions::Taken::now;
       if (decide.step && is_first && of_saga(*decide.step) == Effect::nothing &&
-          !VOW_PLANTED(commits_a_step_twice))
+          !VOW_INJECTED_BUG(commits_a_step_twice))
         return Effect::refused;
       const Effect effect = (*this)(decide.decide);
       if (effect == Effect::done) {

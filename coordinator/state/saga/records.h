@@ -10,9 +10,9 @@
 #include <variant>
 
 #include "coordinator/common/base/ids.h"
-#include "coordinator/state/saga/saga.h"
 #include "coordinator/common/types/branch.h"
 #include "coordinator/common/types/xid.h"
+#include "coordinator/state/saga/saga.h"
 
 namespace vow::sagas {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::sagas {
 const char* name(State of) {
@@ -61,7 +61,7 @@ std::size_t Saga::bytes() const {
 
 bool Saga::may_have_begun(std::size_t step) const {
   const auto& after = definition_.steps[step].after;
-  return VOW_PLANTED(saga_does_not_wait_for_steps) ||
+  return VOW_INJECTED_BUG(saga_does_not_wait_for_steps) ||
          std::all_of(after.begin(), after.end(),
                      [&](std::size_t place) { return steps_[place].state == StepState::done; });
 }
@@ -72,7 +72,7 @@ bool Saga::may_be_at_work(std::size_t step) const {
 
 bool Saga::may_turn_back() const {
   const bool pivot_may_have_begun = pivot_ && may_have_begun(*pivot_);
-  return state_ == State::running && (!pivot_may_have_begun || VOW_PLANTED(saga_turns_back_after_pivot));
+  return state_ == State::running && (!pivot_may_have_begun || VOW_INJECTED_BUG(saga_turns_back_after_pivot));
 }
 
 bool Saga::may_refuse(std::size_t step) const {
@@ -130,7 +130,7 @@ bool Saga::turn_back(Reason why) {
   for (std::size_t i = 0; i < steps_.size(); ++i) {
     if (steps_[i].state == StepState::waiting && i != why.refused && may_have_begun(i)) at_work.push_back(i);
   }
-  if (!VOW_PLANTED(saga_forgets_steps_at_work)) {
+  if (!VOW_INJECTED_BUG(saga_forgets_steps_at_work)) {
     for (const std::size_t step : at_work) steps_[step].state = StepState::doubtful;
   }
   for (std::size_t i = 0; i < steps_.size(); ++i) {
@@ -192,8 +192,8 @@ void Saga::end_if_complete() {
   } else if (state_ == State::compensating) {
     bool is_left = false;
     for (std::size_t i = 0; i < steps_.size(); ++i)
-      is_left = is_left || (may_have_effect(i) &&
-                            !(VOW_PLANTED(saga_ends_in_doubt) && steps_[i].state == StepState::doubtful));
+      is_left = is_left || (may_have_effect(i) && !(VOW_INJECTED_BUG(saga_ends_in_doubt) &&
+                                                    steps_[i].state == StepState::doubtful));
     if (!is_left) state_ = State::compensated;
   }
 }
@@ -227,7 +227,7 @@ std::vector<Task> Saga::tasks() const {
   }
   for (std::size_t i = 0; i < steps_.size(); ++i) {
     // One whose transaction is committed is done first, everywhere.
-    if (may_have_effect(i) && (!is_blocked[i] || VOW_PLANTED(saga_undoes_in_any_order)))
+    if (may_have_effect(i) && (!is_blocked[i] || VOW_INJECTED_BUG(saga_undoes_in_any_order)))
       all.push_back({i, !transaction_of({i, false})});
   }
   return all;

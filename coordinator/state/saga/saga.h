@@ -34,8 +34,8 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/state/saga/definition.h"
 #include "coordinator/common/types/xid.h"
+#include "coordinator/state/saga/definition.h"
 
 namespace vow::sagas {
 

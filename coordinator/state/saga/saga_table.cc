@@ -80,14 +80,15 @@ Sagas::Effect Sagas::apply(const Record& record, Term entry_term) {
   if (const auto* decided = std::get_if<StepDecided>(&record))
     effect.changed = decided->task.step < steps && saga.decided(decided->task, decided->by, decided->output);
   if (const auto* turn = std::get_if<TurnBack>(&record)) {
-    const bool counts =
-        !turn->judged_in || turn->judged_in == entry_term || VOW_PLANTED(saga_believes_an_earlier_leader);
+    const bool counts = !turn->judged_in || turn->judged_in == entry_term ||
+                        VOW_INJECTED_BUG(saga_believes_an_earlier_leader);
     effect.changed =
         counts && (!turn->why.refused || *turn->why.refused < steps) && saga.turn_back(turn->why);
   }
   if (const auto* acted = std::get_if<Acted>(&record)) effect.changed = saga.act(acted->act);
   if (const auto* added = std::get_if<AddStep>(&record))
-    effect.changed = (added->place == steps || VOW_PLANTED(saga_adds_a_step_twice)) && saga.add(added->step);
+    effect.changed =
+        (added->place == steps || VOW_INJECTED_BUG(saga_adds_a_step_twice)) && saga.add(added->step);
   if (std::holds_alternative<Complete>(record)) effect.changed = saga.complete();
   if (saga.has_ended()) {
     effect.ended = std::move(saga);

@@ -44,7 +44,7 @@ void Attempts::applied(const Record& record, std::uint64_t now_ms) {
   const bool goes_on =
       std::holds_alternative<TurnBack>(record) && saga != nullptr && saga->state() == State::running;
   if (goes_on && at != running_.end())
-    at->second.is_turning_back = VOW_PLANTED(saga_waits_for_ever_after_a_late_deadline);
+    at->second.is_turning_back = VOW_INJECTED_BUG(saga_waits_for_ever_after_a_late_deadline);
   // Whoever is at work on it has nothing to say any more.
   if (const auto* decided = std::get_if<StepDecided>(&record);
       decided != nullptr && at != running_.end() && saga != nullptr) {
@@ -185,7 +185,7 @@ std::optional<std::uint64_t> Attempts::answered(const Attempt& attempt, Answer a
   const bool has_turned_back = !compensates && saga->state() == State::compensating;
   const bool is_refusal =
       answer.kind == Answer::Kind::refused ||
-      (VOW_PLANTED(saga_takes_an_error_for_a_refusal) && answer.kind == Answer::Kind::error);
+      (VOW_INJECTED_BUG(saga_takes_an_error_for_a_refusal) && answer.kind == Answer::Kind::error);
   if (is_refusal && !compensates && (has_turned_back || saga->may_refuse(step))) {
     trial.phase = Phase::proposed;
     // Also if the saga turns back for another reason, since that may come too late and this does not.
@@ -194,7 +194,7 @@ std::optional<std::uint64_t> Attempts::answered(const Attempt& attempt, Answer a
     trials.erase(found);
     take_up(attempt.saga, now_ms);  // now it can be undone
   } else if (answer.kind == Answer::Kind::not_yet) {
-    if (VOW_PLANTED(saga_never_asks_again)) return begun_ms;
+    if (VOW_INJECTED_BUG(saga_never_asks_again)) return begun_ms;
     trial.errors = 0;
     pause(*saga, attempt, trial, now_ms);
   } else {
@@ -213,7 +213,7 @@ void Attempts::failed(const Saga& saga, const Attempt& attempt, Trial& trial, co
     turn_back(attempt.saga, trial.errors == 1 ? fmt::format("step {} failed: {}", step.name, why)
                                               : fmt::format("step {} failed {} times, last with: {}",
                                                             step.name, trial.errors, why));
-  if (VOW_PLANTED(saga_gives_up_undoing) && attempt.task.compensates && trial.errors >= 3)
+  if (VOW_INJECTED_BUG(saga_gives_up_undoing) && attempt.task.compensates && trial.errors >= 3)
     output_.records.push_back(
         StepUndone{attempt.saga, attempt.task.step, trial.was_done, attempt.awaits.has_value()});
   pause(saga, attempt, trial, now_ms);

@@ -1,8 +1,8 @@
 // What is remembered of transactions that were rolled back, and how its size is limited.
 #include <algorithm>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 #include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::txn {
@@ -32,13 +32,13 @@ Answer OpenTransactions::mark(const Xid& xid, Reason reason, std::uint64_t now_m
     // One number for the session does what another mark would do. It must not end what is yet to begin.
     if (xid.begin_ms > now_ms) return {Verdict::unknown};
     std::uint64_t& through_ms = ended_through_ms_[xid.session];
-    if (!VOW_PLANTED(marks_evicted)) through_ms = std::max(through_ms, xid.begin_ms);
+    if (!VOW_INJECTED_BUG(marks_evicted)) through_ms = std::max(through_ms, xid.begin_ms);
     settle(xid, Transaction(), answer, std::vector<OpenBranch>());
     return answer;
   }
   Transaction& transaction = add(xid, State::aborted);
   transaction.reason = reason;
-  if (VOW_PLANTED(drops_marks_early)) due_[0].push_back(xid);
+  if (VOW_INJECTED_BUG(drops_marks_early)) due_[0].push_back(xid);
   settle(xid, transaction, answer, transaction.branches);
   return answer;
 }

@@ -1,8 +1,8 @@
 // How transactions end: commit, rollback, deadlines, and what their branches confirm.
 #include <algorithm>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 #include "coordinator/state/txn/open_transactions.h"
 #include "coordinator/state/txn/resolve.h"
 
@@ -21,7 +21,7 @@ bool is_named_by(const OpenBranch& branch, const Preparation& named) {
 // Whether commit names exactly what exists: each named branch is there, and all that hold work are named.
 Reason compare(const Transaction& transaction, const std::vector<Preparation>& named) {
   const auto& branches = transaction.branches;
-  if (VOW_PLANTED(compares_count_not_set)) {
+  if (VOW_INJECTED_BUG(compares_count_not_set)) {
     return named.size() == branches.size() ? Reason::none : Reason::vote_missing;
   }
   for (const Preparation& one : named) {
@@ -134,7 +134,7 @@ void OpenTransactions::resume(const Decision& decision) {
 Answer OpenTransactions::rollback(const Xid& xid, std::uint64_t now_ms) {
   if (const auto known = known_of(xid, std::nullopt)) {
     Transaction* transaction = table_.find(xid);
-    if (VOW_PLANTED(aborts_deciding_by_rollback) && transaction != nullptr &&
+    if (VOW_INJECTED_BUG(aborts_deciding_by_rollback) && transaction != nullptr &&
         transaction->state == State::deciding)
       return abort(xid, *transaction, Reason::asked);
     return *known;
@@ -146,7 +146,7 @@ Answer OpenTransactions::rollback(const Xid& xid, std::uint64_t now_ms) {
 Answer OpenTransactions::outcome(const Xid& xid, const std::optional<Preparation>& of, Asker asker,
                                  std::uint64_t now_ms) {
   if (const auto known = known_of(xid, of)) return *known;
-  const bool settles = asker == Asker::involved || VOW_PLANTED(watcher_marks);
+  const bool settles = asker == Asker::involved || VOW_INJECTED_BUG(watcher_marks);
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) {
     if (settles) return mark(xid, Reason::outcome_asked, now_ms);
@@ -159,8 +159,8 @@ Answer OpenTransactions::outcome(const Xid& xid, const std::optional<Preparation
 
 Answer OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason reason) {
   VOW_CHECK(transaction.state == State::open || transaction.state == State::preparing ||
-                reason == Reason::step_not_wanted || VOW_PLANTED(aborts_deciding_by_deadline) ||
-                VOW_PLANTED(aborts_deciding_by_rollback),
+                reason == Reason::step_not_wanted || VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
+                VOW_INJECTED_BUG(aborts_deciding_by_rollback),
             "{} was to be aborted while {}", to_string(xid), name(transaction.state));
   transaction.reason = reason;
   transaction.decided = {xid, event_ms_};
@@ -202,7 +202,7 @@ void OpenTransactions::force(const Xid& xid, const BranchName& name) {
 }
 
 void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) {
-  if (transaction.unfinished() > 0 && !VOW_PLANTED(decision_forgotten_with_branch_open)) return;
+  if (transaction.unfinished() > 0 && !VOW_INJECTED_BUG(decision_forgotten_with_branch_open)) return;
   if (transaction.state == State::committing) {
     output_.finished.push_back(xid);
     settle(xid, transaction, {Verdict::committed}, std::move(transaction.branches));
@@ -231,7 +231,7 @@ void OpenTransactions::tick(std::uint64_t now_ms) {
 void OpenTransactions::notice_deadline(const Xid& xid, Transaction& transaction) {
   const bool is_undecided =
       transaction.state == State::open || transaction.state == State::preparing ||
-      (transaction.state == State::deciding && VOW_PLANTED(aborts_deciding_by_deadline));
+      (transaction.state == State::deciding && VOW_INJECTED_BUG(aborts_deciding_by_deadline));
   if (is_undecided) abort(xid, transaction, Reason::past_deadline);
   if (transaction.state == State::aborted) erase(xid, transaction);
 }

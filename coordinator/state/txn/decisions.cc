@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::txn {
 namespace {
@@ -38,7 +38,7 @@ std::uint64_t Decisions::drop_second(const Xid& xid) const {
 
 Decisions::Taken Decisions::would_take(const Xid& xid, Term entry_term) const {
   if (!is_ours(xid)) return Taken::ignored;
-  if (xid.decided_in() != entry_term && !VOW_PLANTED(leftover_decision_applied)) return Taken::ignored;
+  if (xid.decided_in() != entry_term && !VOW_INJECTED_BUG(leftover_decision_applied)) return Taken::ignored;
   return find(xid) != nullptr || bits_.has(xid) ? Taken::before : Taken::now;
 }
 
@@ -103,7 +103,7 @@ void Decisions::drop_some(std::size_t at_most) {
 void Decisions::drop(Slot slot) {
   const Xid xid = decisions_.at(slot)->xid;
   for (const DecidedBranch& branch : decisions_.at(slot)->branches) resources_.release(branch.resource);
-  if (!VOW_PLANTED(forgets_without_bit)) bits_.set(xid, resets_.past_from_ms(xid));
+  if (!VOW_INJECTED_BUG(forgets_without_bit)) bits_.set(xid, resets_.past_from_ms(xid));
   index_.erase(std::hash<Xid>{}(xid), slot);
   forced_.erase(xid);
   const auto session = by_session_.find(session_of(xid));

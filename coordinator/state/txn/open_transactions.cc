@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 #include "coordinator/state/txn/resolve.h"
 
 namespace vow::txn {
@@ -89,7 +89,7 @@ Answer OpenTransactions::vote_again(const Vote& vote, Transaction& transaction, 
   if (branch.enlistment != vote.enlistment) return abort(vote.xid, transaction, Reason::enlistment_differs);
   if (!branch.awaits_vote()) {
     const bool repeated = branch.standing == standing_after(vote.ballot) &&
-                          (branch.preparation == vote.preparation || VOW_PLANTED(nonce_ignored));
+                          (branch.preparation == vote.preparation || VOW_INJECTED_BUG(nonce_ignored));
     if (repeated) return {Verdict::taken};
     return abort(vote.xid, transaction, Reason::vote_differs);
   }
@@ -241,7 +241,7 @@ Answer OpenTransactions::of_decision(const Xid& xid, const Decision* decision,
   if (decision == nullptr) {
     return of ? Answer{Verdict::forgotten, Reason::only_bit_left} : Answer{Verdict::committed};
   }
-  if (of && !decision->names(*of) && !VOW_PLANTED(nonce_ignored)) {
+  if (of && !decision->names(*of) && !VOW_INJECTED_BUG(nonce_ignored)) {
     return {Verdict::rolled_back, Reason::another_preparation};
   }
   const Transaction* transaction = table_.find(xid);

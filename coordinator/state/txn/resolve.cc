@@ -1,7 +1,7 @@
 #include "coordinator/state/txn/resolve.h"
 
-#include "coordinator/common/base/check.h"
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::txn {
 namespace {
@@ -27,7 +27,7 @@ Known known_as(State state) {
 Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied,
                    const OpenTransactions* leading) {
   if (decisions.cell() == 0) return {Known::ask_leader};
-  if (!decisions.is_ours(xid) && !VOW_PLANTED(answers_for_other_cell)) return {Known::not_ours};
+  if (!decisions.is_ours(xid) && !VOW_INJECTED_BUG(answers_for_other_cell)) return {Known::not_ours};
   const bool decides = leading != nullptr && xid.decided_in() == leading->own_term();
   // What this leader has not decided yet, no other node has decided. (This comes first because most calls are
   // about such transactions.)
@@ -42,9 +42,10 @@ Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied
   const bool knows_horizon = decides || xid.decided_in() < last_applied;
   if (knows_horizon && decisions.is_beyond_horizon(xid)) return {Known::forgotten};
   if (xid.decided_in() < last_applied) return {Known::rolled_back};
-  if (VOW_PLANTED(answers_for_later_term) && xid.decided_in() > last_applied) return {Known::rolled_back};
+  if (VOW_INJECTED_BUG(answers_for_later_term) && xid.decided_in() > last_applied)
+    return {Known::rolled_back};
   if (!decides) return {Known::ask_leader};
-  const bool is_ended = leading->is_ended_with_session(xid) && !VOW_PLANTED(ended_sessions_go_on);
+  const bool is_ended = leading->is_ended_with_session(xid) && !VOW_INJECTED_BUG(ended_sessions_go_on);
   return {is_ended ? Known::ended_with_session : Known::unseen};
 }
 

@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/support/scope_exit.h"
 #include "participant-sdk/databases/mysql/error_mapping.h"
 #include "participant-sdk/databases/mysql/server.h"
 #include "participant-sdk/databases/sql/values.h"
+#include "participant-sdk/support/scope_exit.h"
 
 #include "vow/action.h"
 

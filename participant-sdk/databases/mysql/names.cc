@@ -1,7 +1,7 @@
 #include "participant-sdk/databases/mysql/names.h"
 
-#include "participant-sdk/databases/sql/values.h"
 #include "participant-sdk/databases/sql/branch_table.h"
+#include "participant-sdk/databases/sql/values.h"
 
 namespace vow::mysql {
 

@@ -13,8 +13,8 @@
 // each branch.
 #pragma once
 
-#include "participant-sdk/databases/mysql/session.h"
 #include "participant-sdk/databases/mysql/branch_ages.h"
+#include "participant-sdk/databases/mysql/session.h"
 
 namespace vow::mysql {
 

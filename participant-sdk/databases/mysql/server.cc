@@ -7,13 +7,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "participant-sdk/support/scope_exit.h"
 #include "participant-sdk/databases/mysql/check.h"
-#include "participant-sdk/databases/mysql/phase_two.h"
 #include "participant-sdk/databases/mysql/error_mapping.h"
 #include "participant-sdk/databases/mysql/names.h"
+#include "participant-sdk/databases/mysql/phase_two.h"
 #include "participant-sdk/databases/mysql/xa_branch.h"
 #include "participant-sdk/databases/sql/values.h"
+#include "participant-sdk/support/scope_exit.h"
 
 namespace vow::mysql {
 

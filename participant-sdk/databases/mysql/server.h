@@ -11,11 +11,11 @@
 #include <string>
 #include <vector>
 
-#include "participant-sdk/databases/mysql/error_mapping.h"
+#include "participant-sdk/databases/mysql/branch_ages.h"
 #include "participant-sdk/databases/mysql/branch_table.h"
+#include "participant-sdk/databases/mysql/error_mapping.h"
 #include "participant-sdk/databases/mysql/release.h"
 #include "participant-sdk/databases/mysql/session.h"
-#include "participant-sdk/databases/mysql/branch_ages.h"
 #include "participant-sdk/databases/sql/pool.h"
 #include "participant-sdk/databases/sql/side_connection.h"
 

@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/support/scope_exit.h"
 #include "participant-sdk/databases/postgres/begin.h"
 #include "participant-sdk/databases/postgres/server.h"
 #include "participant-sdk/databases/sql/values.h"
+#include "participant-sdk/support/scope_exit.h"
 
 namespace vow::postgres {
 namespace {

@@ -7,12 +7,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "participant-sdk/support/scope_exit.h"
 #include "participant-sdk/databases/postgres/begin.h"
 #include "participant-sdk/databases/postgres/check.h"
 #include "participant-sdk/databases/postgres/nonce.h"
 #include "participant-sdk/databases/postgres/xa_branch.h"
 #include "participant-sdk/databases/sql/values.h"
+#include "participant-sdk/support/scope_exit.h"
 
 namespace vow::postgres {
 namespace {

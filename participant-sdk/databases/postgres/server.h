@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "participant-sdk/databases/postgres/errors.h"
 #include "participant-sdk/databases/postgres/branch_table.h"
+#include "participant-sdk/databases/postgres/errors.h"
 #include "participant-sdk/databases/postgres/session.h"
 #include "participant-sdk/databases/sql/pool.h"
 #include "participant-sdk/databases/sql/side_connection.h"

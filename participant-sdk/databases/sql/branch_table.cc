@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/types/xid.h"
-#include "participant-sdk/support/errors.h"
 #include "participant-sdk/databases/sql/values.h"
+#include "participant-sdk/support/errors.h"
 
 namespace vow::sql {
 namespace {

@@ -2,10 +2,10 @@
 
 #include <exception>
 
-#include "participant-sdk/databases/sqlite/xa/phase_two.h"
-#include "participant-sdk/databases/sqlite/errors.h"
 #include "participant-sdk/databases/sqlite/branch_table.h"
+#include "participant-sdk/databases/sqlite/errors.h"
 #include "participant-sdk/databases/sqlite/write_transaction.h"
+#include "participant-sdk/databases/sqlite/xa/phase_two.h"
 
 #include "vow/action.h"
 

@@ -7,8 +7,8 @@
 // transaction would be in vain: rows of vow_branch may be written beside it, but no work may be done.
 #pragma once
 
-#include "participant-sdk/databases/sqlite/database.h"
 #include "participant-sdk/databases/sqlite/branch_table.h"
+#include "participant-sdk/databases/sqlite/database.h"
 
 namespace vow::sqlite {
 

@@ -5,10 +5,10 @@
 
 #include <unistd.h>
 
-#include "participant-sdk/tcc/schema_check.h"
-#include "participant-sdk/databases/sqlite/xa/guard_triggers.h"
 #include "participant-sdk/databases/sqlite/branch_table.h"
 #include "participant-sdk/databases/sqlite/tables.h"
+#include "participant-sdk/databases/sqlite/xa/guard_triggers.h"
+#include "participant-sdk/tcc/schema_check.h"
 
 namespace vow::sqlite {
 

@@ -5,9 +5,9 @@
 #include <new>
 #include <set>
 
+#include "participant-sdk/databases/sqlite/authorizer.h"
 #include "participant-sdk/databases/sqlite/check.h"
 #include "participant-sdk/databases/sqlite/errors.h"
-#include "participant-sdk/databases/sqlite/authorizer.h"
 
 namespace vow::sqlite {
 

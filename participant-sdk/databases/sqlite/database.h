@@ -22,11 +22,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "participant-sdk/support/scope_exit.h"
 #include "participant-sdk/databases/sqlite/api.h"
 #include "participant-sdk/databases/sqlite/connection_queue.h"
 #include "participant-sdk/databases/sqlite/tables.h"
 #include "participant-sdk/databases/sqlite/xa/write_set.h"
+#include "participant-sdk/support/scope_exit.h"
 
 #include "vow/sqlite/options.h"
 

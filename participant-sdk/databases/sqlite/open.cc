@@ -1,10 +1,10 @@
 // A SQLite file as a participant.
 #include <utility>
 
-#include "participant-sdk/databases/sqlite/check.h"
-#include "participant-sdk/databases/sqlite/xa/phase_two.h"
-#include "participant-sdk/databases/sqlite/errors.h"
 #include "participant-sdk/databases/sqlite/barrier_store.h"
+#include "participant-sdk/databases/sqlite/check.h"
+#include "participant-sdk/databases/sqlite/errors.h"
+#include "participant-sdk/databases/sqlite/xa/phase_two.h"
 #include "participant-sdk/databases/sqlite/xa/xa_branch.h"
 
 #include "vow/database.h"

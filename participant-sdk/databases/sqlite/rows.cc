@@ -1,6 +1,6 @@
 // SQLite's dialect, and what a transaction asks of a row.
-#include "participant-sdk/databases/sqlite/database.h"
 #include "participant-sdk/databases/sqlite/branch_table.h"
+#include "participant-sdk/databases/sqlite/database.h"
 
 namespace vow::sqlite {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "participant-sdk/databases/sqlite/xa/phase_two.h"
 #include "participant-sdk/databases/sqlite/errors.h"
+#include "participant-sdk/databases/sqlite/xa/phase_two.h"
 
 namespace vow::sqlite {
 namespace {

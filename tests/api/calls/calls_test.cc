@@ -8,15 +8,15 @@
 #include <thrift/protocol/TBinaryProtocol.h>
 #include <thrift/transport/TBufferTransports.h>
 
-#include "coordinator/common/base/random.h"
 #include "coordinator/api/calls/call.h"
 #include "coordinator/api/calls/json.h"
 #include "coordinator/api/calls/openapi.h"
+#include "coordinator/common/base/random.h"
 #include "coordinator/common/json/json.h"
 #include "tests/api/http/fake_coordinator.h"
 #include "thrift/gen/client/Coordinator.h"
 
-namespace vow::calls {
+namespace vow::api {
 namespace {
 
 using http::FakeCoordinator;
@@ -30,7 +30,7 @@ TEST(Interface, HasTheWordsOfTheCoordinator) {
   expect_the_same_words<txn::Verdict>(wire::_Verdict_VALUES_TO_NAMES);
   expect_the_same_words<txn::Reason>(wire::_Reason_VALUES_TO_NAMES);
   expect_the_same_words<txn::Action>(wire::_Action_VALUES_TO_NAMES);
-  expect_the_same_words<dispatch::Problem::Code>(wire::_ProblemCode_VALUES_TO_NAMES);
+  expect_the_same_words<services::Problem::Code>(wire::_ProblemCode_VALUES_TO_NAMES);
   const auto& reasons = wire::_Reason_VALUES_TO_NAMES;
   for (int reason = 0; reason < 64; ++reason) {
     const bool is_known =
@@ -205,4 +205,4 @@ TEST(Calls, RefuseACommitOfAStepWhoseBranchIsNoStep) {
 }
 
 }  // namespace
-}  // namespace vow::calls
+}  // namespace vow::api

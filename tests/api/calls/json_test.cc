@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace vow::calls {
+namespace vow::api {
 namespace {
 
 template <class T>
@@ -79,4 +79,4 @@ TEST(Json, HasLimitsForAListAndOthersForItsElements) {
 }
 
 }  // namespace
-}  // namespace vow::calls
+}  // namespace vow::api

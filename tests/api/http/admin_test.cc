@@ -67,7 +67,7 @@ TEST(Operators, AreToldWhatDidNotComeOfIt) {
   Front front;
   front.with([](FakeCoordinator& coordinator) {
     coordinator.act_answer = Failure{
-        dispatch::Problem{.code = dispatch::Problem::Code::not_found, .what = "no such thing", .leader = {}}};
+        services::Problem{.code = services::Problem::Code::not_found, .what = "no such thing", .leader = {}}};
   });
   for (const Act& act : acts()) {
     const Reply reply = call(front.port(), act.method, act.path, act.body);

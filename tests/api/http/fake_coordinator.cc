@@ -16,7 +16,7 @@ txn::Xid FakeCoordinator::some_xid() {
 
 FakeCoordinator::FakeCoordinator() {
   on_open_session = [](const auto&) {
-    return dispatch::SessionOpened{.session = txn::SessionNumber(5),
+    return services::SessionOpened{.session = txn::SessionNumber(5),
                                    .cell = 7,
                                    .incarnation = 1,
                                    .term = Term(3),
@@ -24,8 +24,8 @@ FakeCoordinator::FakeCoordinator() {
                                    .expires_after_ms = 30'000,
                                    .timeout_s_max = 86'400};
   };
-  on_poll = [](const auto&, const auto& done) { done(dispatch::Polled{}); };
-  on_begin = [](std::uint32_t) { return dispatch::Begun{some_xid()}; };
+  on_poll = [](const auto&, const auto& done) { done(services::Polled{}); };
+  on_begin = [](std::uint32_t) { return services::Begun{some_xid()}; };
   on_enlist = [](const auto&) { return Answer{.verdict = txn::Verdict::taken}; };
   on_vote = [](const auto&) { return Answer{.verdict = txn::Verdict::taken}; };
   on_commit = [](const auto&, const auto& done) { done(committed); };
@@ -33,7 +33,7 @@ FakeCoordinator::FakeCoordinator() {
     done(Answer{.verdict = txn::Verdict::rolled_back, .reason = txn::Reason::asked});
   };
   on_outcome = [](const auto&, const auto&, txn::Asker) { return committed; };
-  on_list = [](const auto&) { return std::vector<dispatch::TransactionShown>{}; };
+  on_list = [](const auto&) { return std::vector<services::TransactionShown>{}; };
   on_show = [](const auto&) { return std::nullopt; };
   members_shown[LoneNode::self] = {
       .peer = "10.0.0.1:7401", .client = "10.0.0.1:7400", .http = "10.0.0.1:7480"};
@@ -47,13 +47,13 @@ FakeCoordinator::Told<void> FakeCoordinator::retry(const Xid& xid) {
 }
 
 void FakeCoordinator::force(const Xid& xid, txn::BranchName branch, bool is_committed,
-                            dispatch::OperatorWord word, ForceDone done) {
+                            services::OperatorWord word, ForceDone done) {
   acts.push_back(fmt::format("force {} {} committed={} {}: {}", to_string(xid), branch.view(), is_committed,
                              word.who, word.why));
   done(act_answer);
 }
 
-void FakeCoordinator::add_member(NodeId node, dispatch::MemberAddresses addresses, ForceDone done) {
+void FakeCoordinator::add_member(NodeId node, services::MemberAddresses addresses, ForceDone done) {
   acts.push_back(fmt::format("add {} peer={} client={} http={}", to_string(node), addresses.peer,
                              addresses.client, addresses.http));
   done(act_answer);
@@ -83,7 +83,7 @@ FakeLoop::~FakeLoop() {
   thread_.join();
 }
 
-bool FakeLoop::post(std::function<void(dispatch::Coordinator&)> task) {
+bool FakeLoop::post(std::function<void(services::Coordinator&)> task) {
   const std::lock_guard lock(mutex_);
   if (refuses_) return false;
   tasks_.emplace_back(std::move(task));
@@ -107,7 +107,7 @@ void FakeLoop::with(const std::function<void(FakeCoordinator&)>& act) {
 FakeLoop::Pause::Pause(FakeLoop& loop) {
   std::promise<void> begun;
   auto go_on = std::make_shared<std::future<void>>(go_on_.get_future());
-  const bool is_posted = loop.post([&begun, go_on](dispatch::Coordinator&) {
+  const bool is_posted = loop.post([&begun, go_on](services::Coordinator&) {
     begun.set_value();
     go_on->wait();
   });

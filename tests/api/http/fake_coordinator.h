@@ -20,19 +20,19 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
   using Answer = txn::Answer;
   using Xid = txn::Xid;
   template <class T>
-  using Told = Result<T, dispatch::Problem>;
+  using Told = Result<T, services::Problem>;
 
   static Xid some_xid();
   static constexpr Answer committed{txn::Verdict::committed, txn::Reason::none, 0};
 
   // What it does; each may be replaced, on the loop.
-  On<std::vector<dispatch::TransactionShown>(const dispatch::TransactionFilter&)> on_list;
-  On<std::optional<dispatch::TransactionShown>(Xid)> on_show;
-  std::vector<dispatch::SessionShown> sessions_shown;
-  std::vector<dispatch::ResourceShown> resources_shown;
-  std::vector<dispatch::Metric> metrics_shown;
-  std::vector<dispatch::Check> checks_shown;
-  std::map<NodeId, dispatch::MemberAddresses> members_shown;
+  On<std::vector<services::TransactionShown>(const services::TransactionFilter&)> on_list;
+  On<std::optional<services::TransactionShown>(Xid)> on_show;
+  std::vector<services::SessionShown> sessions_shown;
+  std::vector<services::ResourceShown> resources_shown;
+  std::vector<services::Metric> metrics_shown;
+  std::vector<services::Check> checks_shown;
+  std::map<NodeId, services::MemberAddresses> members_shown;
   bool leading = true;
   // Of every act of an operator: what it was, in words; answered with this.
   std::vector<std::string> acts;
@@ -41,38 +41,38 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
 
   FakeCoordinator();
 
-  std::vector<dispatch::TransactionShown> list(const dispatch::TransactionFilter& filter) const override {
+  std::vector<services::TransactionShown> list(const services::TransactionFilter& filter) const override {
     return on_list(filter);
   }
-  std::optional<dispatch::TransactionShown> show(const Xid& xid) const override { return on_show(xid); }
-  std::vector<dispatch::SessionShown> sessions() const override { return sessions_shown; }
-  std::vector<dispatch::ResourceShown> resources() const override { return resources_shown; }
+  std::optional<services::TransactionShown> show(const Xid& xid) const override { return on_show(xid); }
+  std::vector<services::SessionShown> sessions() const override { return sessions_shown; }
+  std::vector<services::ResourceShown> resources() const override { return resources_shown; }
   const node::Node& node() const override { return lone_node.node(); }
   bool is_leading() const override { return leading; }
-  dispatch::MemberAddresses leader() const override {
+  services::MemberAddresses leader() const override {
     const auto at = members_shown.find(lone_node.node().raft().leadership().leader);
-    return at == members_shown.end() ? dispatch::MemberAddresses() : at->second;
+    return at == members_shown.end() ? services::MemberAddresses() : at->second;
   }
-  std::map<NodeId, dispatch::MemberAddresses> members() const override { return members_shown; }
-  std::vector<dispatch::Metric> metrics() const override { return metrics_shown; }
-  std::vector<dispatch::Check> checks() const override { return checks_shown; }
+  std::map<NodeId, services::MemberAddresses> members() const override { return members_shown; }
+  std::vector<services::Metric> metrics() const override { return metrics_shown; }
+  std::vector<services::Check> checks() const override { return checks_shown; }
 
   Told<void> retry(const Xid& xid) override;
-  void force(const Xid& xid, txn::BranchName branch, bool is_committed, dispatch::OperatorWord word,
+  void force(const Xid& xid, txn::BranchName branch, bool is_committed, services::OperatorWord word,
              ForceDone done) override;
-  void add_member(NodeId node, dispatch::MemberAddresses addresses, ForceDone done) override;
+  void add_member(NodeId node, services::MemberAddresses addresses, ForceDone done) override;
   void promote_member(NodeId node, ForceDone done) override;
   void remove_member(NodeId node, ForceDone done) override;
   Told<void> transfer_leadership(NodeId to) override;
 };
 
 // A real thread.
-class FakeLoop final : public dispatch::Loop {
+class FakeLoop final : public services::Loop {
  public:
   FakeLoop() : thread_([this] { run(); }) {}
   ~FakeLoop() override;
 
-  bool post(std::function<void(dispatch::Coordinator&)> task) override;
+  bool post(std::function<void(services::Coordinator&)> task) override;
   void at_turn_end(std::function<void()>) override {}
 
   // Runs `act` on the loop and waits for it.

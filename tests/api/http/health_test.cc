@@ -8,7 +8,7 @@
 namespace vow::http {
 namespace {
 
-using dispatch::Metric;
+using services::Metric;
 using ::testing::HasSubstr;
 using ::testing::Not;
 

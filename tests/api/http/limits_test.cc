@@ -26,14 +26,14 @@ class SilentPolls {
  public:
   explicit SilentPolls(Front& front) : front_(front) {
     front.with([this](FakeCoordinator& coordinator) {
-      coordinator.on_poll = [this](const auto&, dispatch::PollDone done) {
+      coordinator.on_poll = [this](const auto&, services::PollDone done) {
         waiting_.push_back(std::move(done));
       };
     });
   }
   ~SilentPolls() {
     front_.with([this](FakeCoordinator& coordinator) {
-      coordinator.on_poll = [](const auto&, const auto& done) { done(dispatch::Polled{}); };
+      coordinator.on_poll = [](const auto&, const auto& done) { done(services::Polled{}); };
       waiting_.clear();
     });
   }
@@ -46,7 +46,7 @@ class SilentPolls {
 
  private:
   Front& front_;
-  std::vector<dispatch::PollDone> waiting_;  // used by the loop alone
+  std::vector<services::PollDone> waiting_;  // used by the loop alone
 };
 
 std::string a_poll() { return request_text("POST", "/v1/sessions/1/poll", R"({"wait_ms":60000})"); }
@@ -161,7 +161,7 @@ TEST(Limits, ClientsThatDoNotReadAreCutOff) {
   Front front(options);
   front.with([](FakeCoordinator& coordinator) {
     coordinator.on_list = [](const auto&) {
-      std::vector<dispatch::TransactionShown> many(1'000);
+      std::vector<services::TransactionShown> many(1'000);
       for (auto& each : many) each.waiting_for = std::string(1'000, 'x');
       return many;
     };
@@ -248,7 +248,7 @@ TEST(Limits, IdleConnectionsMakeRoomWhereFilesAreFew) {
 TEST(Limits, MetricsTellWhatTheProcessKnowsOfItself) {
   Options options = few_connections();
   options.process_metrics = [] {
-    return std::vector<dispatch::Metric>{{"vow_open_files_max", "help", {}, {}, 7}};
+    return std::vector<services::Metric>{{"vow_open_files_max", "help", {}, {}, 7}};
   };
   Front front(options);
   EXPECT_THAT(front.get("/metrics").body, HasSubstr("vow_open_files_max 7\n"));

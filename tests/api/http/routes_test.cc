@@ -99,20 +99,20 @@ TEST(Routes, AnswerEachCallWithAllThatItTakes) {
   Front front;
   front.with([](FakeCoordinator& coordinator) {
     coordinator.on_show = [](const auto& xid) {
-      dispatch::TransactionShown shown;
+      services::TransactionShown shown;
       shown.xid = to_string(xid);
       return std::optional(shown);
     };
   });
   std::size_t offered = 0;
-  for (const auto& [name, entry] : calls::all_calls()) {
-    const calls::Method& method = entry.method;
+  for (const auto& [name, entry] : api::all_calls()) {
+    const api::Method& method = entry.method;
     if (method.verb.empty()) continue;
     ++offered;
     const std::string operation = fmt::format("{} {}", method.verb, method.path);
     ASSERT_TRUE(examples().contains(operation)) << "this test has an example for each: " << operation;
     const Example& example = examples().at(operation);
-    for (const calls::Field& field : method.takes) {
+    for (const api::Field& field : method.takes) {
       const bool is_said = (example.path + operation + example.body).find(field.name) != std::string::npos;
       EXPECT_TRUE(is_said) << operation << ": the example has no " << field.name;
     }
@@ -124,7 +124,7 @@ TEST(Routes, AnswerEachCallWithAllThatItTakes) {
 
 TEST(Routes, SayWhatTheyAre) {
   Front front;
-  EXPECT_EQ(front.get("/v1/openapi.json").body, calls::openapi);
+  EXPECT_EQ(front.get("/v1/openapi.json").body, api::openapi);
 }
 
 }  // namespace

@@ -6,7 +6,7 @@
 namespace vow::http {
 namespace {
 
-using dispatch::Problem;
+using services::Problem;
 using ::testing::HasSubstr;
 
 txn::Preparation preparation(std::string_view branch, std::uint64_t nonce) {
@@ -15,10 +15,10 @@ txn::Preparation preparation(std::string_view branch, std::uint64_t nonce) {
 
 TEST(Sessions, AreOpenedWithWhatTheyServe) {
   Front front;
-  std::optional<dispatch::OpenSession> heard;
+  std::optional<services::OpenSession> heard;
   front.with([&](FakeCoordinator& coordinator) {
     coordinator.on_open_session = [&,
-                                   open = coordinator.on_open_session](const dispatch::OpenSession& request) {
+                                   open = coordinator.on_open_session](const services::OpenSession& request) {
       heard = request;
       return open(request);
     };
@@ -49,19 +49,19 @@ TEST(Sessions, AreClosed) {
 
 TEST(Sessions, PollUntilThereIsACommand) {
   Front front;
-  std::promise<dispatch::PollDone> asked;
-  dispatch::Poll heard;
+  std::promise<services::PollDone> asked;
+  services::Poll heard;
   front.with([&](FakeCoordinator& coordinator) {
-    coordinator.on_poll = [&](const dispatch::Poll& poll, dispatch::PollDone done) {
+    coordinator.on_poll = [&](const services::Poll& poll, services::PollDone done) {
       heard = poll;
       asked.set_value(std::move(done));
     };
   });
   Wire wire(front.port());
   wire.send(request_text("POST", "/v1/sessions/12/poll", R"({"commands_max":7,"wait_ms":9000})"));
-  const dispatch::PollDone done = asked.get_future().get();
+  const services::PollDone done = asked.get_future().get();
   front.with([&](FakeCoordinator&) {
-    done(dispatch::Polled{.clock_ms = 11,
+    done(services::Polled{.clock_ms = 11,
                           .term = Term(4),
                           .commands = {{.action = txn::Action::rollback,
                                         .xid = FakeCoordinator::some_xid(),
@@ -80,9 +80,9 @@ TEST(Sessions, PollUntilThereIsACommand) {
 
 TEST(Sessions, ReportInBatches) {
   Front front;
-  std::vector<std::pair<txn::SessionNumber, dispatch::Report>> heard;
+  std::vector<std::pair<txn::SessionNumber, services::Report>> heard;
   front.with([&](FakeCoordinator& coordinator) {
-    coordinator.on_report = [&](txn::SessionNumber session, const dispatch::Report& report) {
+    coordinator.on_report = [&](txn::SessionNumber session, const services::Report& report) {
       heard.emplace_back(session, report);
     };
   });
@@ -106,7 +106,7 @@ TEST(Sessions, ReportInBatches) {
 TEST(Sessions, AreListed) {
   Front front;
   front.with([&](FakeCoordinator& coordinator) {
-    dispatch::SessionShown& shown = coordinator.sessions_shown.emplace_back();
+    services::SessionShown& shown = coordinator.sessions_shown.emplace_back();
     shown.session = 5;
     shown.process = "pay@host";
     shown.silent_ms = 10;
@@ -127,7 +127,7 @@ TEST(Sessions, AreListed) {
 TEST(Resources, AreListed) {
   Front front;
   front.with([&](FakeCoordinator& coordinator) {
-    dispatch::ResourceShown& shown = coordinator.resources_shown.emplace_back();
+    services::ResourceShown& shown = coordinator.resources_shown.emplace_back();
     shown.resource = "db";
     shown.instances = 1;
     shown.backlog = 2;
@@ -152,7 +152,7 @@ TEST(Problems, HaveAStatusEach) {
     const Problem::Code code = each.first;
     const int status = each.second;
     front.with([&](FakeCoordinator& coordinator) {
-      coordinator.on_poll = [&](const auto&, const dispatch::PollDone& done) {
+      coordinator.on_poll = [&](const auto&, const services::PollDone& done) {
         done(Failure{Problem{.code = code, .what = "so it is", .leader = "a client address"}});
       };
     });

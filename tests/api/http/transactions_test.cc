@@ -18,7 +18,7 @@ TEST(Transactions, AreBegunByACall) {
   front.with([&](FakeCoordinator& coordinator) {
     coordinator.on_begin = [&](std::uint32_t asked) {
       timeout_s = asked;
-      return dispatch::Begun{FakeCoordinator::some_xid()};
+      return services::Begun{FakeCoordinator::some_xid()};
     };
   });
   const Reply reply = front.post("/v1/transactions", R"({"timeout_s": 30})");
@@ -71,10 +71,10 @@ TEST(Transactions, TakeEnlistments) {
 
 TEST(Transactions, CommitNamesItsPreparationsAndWaitsForTheAnswer) {
   Front front;
-  std::promise<dispatch::AnswerDone> asked;
-  std::optional<dispatch::Commit> heard;
+  std::promise<services::AnswerDone> asked;
+  std::optional<services::Commit> heard;
   front.with([&](FakeCoordinator& coordinator) {
-    coordinator.on_commit = [&](dispatch::Commit commit, dispatch::AnswerDone done) {
+    coordinator.on_commit = [&](services::Commit commit, services::AnswerDone done) {
       heard = std::move(commit);
       asked.set_value(std::move(done));
     };
@@ -83,7 +83,7 @@ TEST(Transactions, CommitNamesItsPreparationsAndWaitsForTheAnswer) {
   wire.send(request_text(
       "POST", transaction("/commit"),
       R"({"preparations":[{"branch":"a","nonce":1},{"branch":"b","nonce":2}],"wait_finished_ms":4000})"));
-  const dispatch::AnswerDone done = asked.get_future().get();
+  const services::AnswerDone done = asked.get_future().get();
   EXPECT_FALSE(wire.is_closed(std::chrono::milliseconds(0)));
   front.with([&](FakeCoordinator&) { done({Verdict::committed, Reason::none, 1}); });
   EXPECT_EQ(wire.read().body, "{\"verdict\":\"committed\",\"reason\":\"none\",\"unfinished\":1}\n");
@@ -151,11 +151,11 @@ TEST(Transactions, EveryVerdictAndReasonGoesByItsName) {
 
 TEST(Transactions, AreListedByStateAndResource) {
   Front front;
-  std::optional<dispatch::TransactionFilter> heard;
+  std::optional<services::TransactionFilter> heard;
   front.with([&](FakeCoordinator& coordinator) {
-    coordinator.on_list = [&](const dispatch::TransactionFilter& filter) {
+    coordinator.on_list = [&](const services::TransactionFilter& filter) {
       heard = filter;
-      return std::vector<dispatch::TransactionShown>(1);
+      return std::vector<services::TransactionShown>(1);
     };
   });
   const Reply reply = front.get("/v1/transactions?state=open&resource=payments%20db&limit=3");
@@ -172,11 +172,11 @@ TEST(Transactions, ShowWhatTheyWaitFor) {
   Front front;
   front.with([&](FakeCoordinator& coordinator) {
     coordinator.on_show = [](const auto& xid) {
-      dispatch::TransactionShown shown;
+      services::TransactionShown shown;
       shown.xid = to_string(xid);
       shown.state = "committing";
       shown.waiting_for = "payments-db: it does not answer";
-      dispatch::BranchShown& branch = shown.branches.emplace_back();
+      services::BranchShown& branch = shown.branches.emplace_back();
       branch.branch = "a";
       branch.nonce = 3;
       branch.resource = "payments-db";

@@ -57,18 +57,18 @@ void act_out_one_transaction(FakeCoordinator& coordinator) {
     life->vote = vote;
     return txn::Answer{.verdict = Verdict::taken};
   };
-  coordinator.on_commit = [life](const dispatch::Commit& commit, const dispatch::AnswerDone& done) {
+  coordinator.on_commit = [life](const services::Commit& commit, const services::AnswerDone& done) {
     life->decided = life->vote && commit.named == std::vector{life->vote->preparation};
     done({.verdict = life->decided ? Verdict::committed : Verdict::rolled_back, .unfinished = 1});
   };
-  coordinator.on_poll = [life](const dispatch::Poll& poll, const dispatch::PollDone& done) {
-    dispatch::Polled polled{.clock_ms = 1, .term = Term(3), .commands = {}};
+  coordinator.on_poll = [life](const services::Poll& poll, const services::PollDone& done) {
+    services::Polled polled{.clock_ms = 1, .term = Term(3), .commands = {}};
     if (life->decided && poll.session == life->vote->session) {
       polled.commands.push_back({txn::Action::commit, life->vote->xid, life->vote->preparation, "shop-db"});
     }
     done(polled);
   };
-  coordinator.on_report = [life](txn::SessionNumber, const dispatch::Report& report) {
+  coordinator.on_report = [life](txn::SessionNumber, const services::Report& report) {
     life->confirmed =
         report.done && report.action == txn::Action::commit && report.preparation == life->vote->preparation;
   };
@@ -99,12 +99,12 @@ TEST(Walkthrough, ALineThatFailsFailsTheWhole) {
   Front front;
   front.with([](FakeCoordinator& coordinator) {
     coordinator.on_open_session = [](const auto&) {
-      return Failure{dispatch::Problem{
-          .code = dispatch::Problem::Code::not_ready, .what = "nobody leads", .leader = {}}};
+      return Failure{services::Problem{
+          .code = services::Problem::Code::not_ready, .what = "nobody leads", .leader = {}}};
     };
     coordinator.on_begin = [](auto) {
-      return Failure{dispatch::Problem{
-          .code = dispatch::Problem::Code::not_ready, .what = "nobody leads", .leader = {}}};
+      return Failure{services::Problem{
+          .code = services::Problem::Code::not_ready, .what = "nobody leads", .leader = {}}};
     };
   });
   const Ran ran = run_shell("set -o pipefail\n" + shell_in_readme(), front.port());

@@ -22,7 +22,7 @@ TEST(ClosedConnection, CutsOffTheSessionsThatPolledOverIt) {
   std::vector<std::uint64_t> over;
   std::promise<std::pair<txn::SessionNumber, std::uint64_t>> cut_off;
   std::promise<void> has_both;
-  served.coordinator.on_poll = [&](const dispatch::Poll& poll, const dispatch::PollDone&) {  // held for ever
+  served.coordinator.on_poll = [&](const services::Poll& poll, const services::PollDone&) {  // held for ever
     over.push_back(poll.over);
     if (over.size() == 2) has_both.set_value();
   };
@@ -54,7 +54,7 @@ TEST(ClosedConnection, CutsOffASessionAfterItsLastPoll) {
   Served served;
   std::vector<std::string> heard;
   std::promise<void> is_over;
-  served.coordinator.on_poll = [&](const dispatch::Poll& poll, const dispatch::PollDone&) {
+  served.coordinator.on_poll = [&](const services::Poll& poll, const services::PollDone&) {
     heard.push_back("poll of " + std::to_string(poll.session.value()));
   };
   served.coordinator.on_cut_off = [&](txn::SessionNumber session, std::uint64_t) {

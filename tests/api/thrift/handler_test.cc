@@ -76,16 +76,16 @@ TEST(Handler, CarriesAnEnlistment) {
 
 TEST(Handler, CarriesACommitAndItsLaterAnswer) {
   Served served;
-  dispatch::Commit seen;
-  dispatch::AnswerDone later;
-  served.coordinator.on_commit = [&](dispatch::Commit commit, dispatch::AnswerDone done) {
+  services::Commit seen;
+  services::AnswerDone later;
+  served.coordinator.on_commit = [&](services::Commit commit, services::AnswerDone done) {
     seen = std::move(commit);
     later = std::move(done);
   };
   // The next call answers the one before it.
-  served.coordinator.on_begin = [&](std::uint32_t) -> Result<dispatch::Begun, dispatch::Problem> {
+  served.coordinator.on_begin = [&](std::uint32_t) -> Result<services::Begun, services::Problem> {
     later({Verdict::committed, Reason::none, 2});
-    return dispatch::Begun{some_xid(9)};
+    return services::Begun{some_xid(9)};
   };
   served.start();
   wire::Commit commit;
@@ -109,7 +109,7 @@ TEST(Handler, CarriesACommitAndItsLaterAnswer) {
 TEST(Handler, CarriesRollbackAndQuestions) {
   Served served;
   std::uint32_t waited = 0;
-  served.coordinator.on_rollback = [&](const txn::Xid&, std::uint32_t wait_ms, dispatch::AnswerDone done) {
+  served.coordinator.on_rollback = [&](const txn::Xid&, std::uint32_t wait_ms, services::AnswerDone done) {
     waited = wait_ms;
     done({Verdict::rolled_back, Reason::asked});
   };
@@ -143,11 +143,11 @@ TEST(Handler, CarriesRollbackAndQuestions) {
 
 TEST(Handler, CarriesSessions) {
   Served served;
-  dispatch::OpenSession seen;
+  services::OpenSession seen;
   txn::SessionNumber closed;
-  served.coordinator.on_open_session = [&](const dispatch::OpenSession& request) {
+  served.coordinator.on_open_session = [&](const services::OpenSession& request) {
     seen = request;
-    return dispatch::SessionOpened{txn::SessionNumber(12), 0xfedcba98u, 34, Term(56), 78, 90, 11};
+    return services::SessionOpened{txn::SessionNumber(12), 0xfedcba98u, 34, Term(56), 78, 90, 11};
   };
   served.coordinator.on_close_session = [&](txn::SessionNumber session) { closed = session; };
   served.start();
@@ -177,16 +177,16 @@ TEST(Handler, CarriesSessions) {
 
 TEST(Handler, CarriesPollsAndReports) {
   Served served;
-  served.coordinator.on_poll = [&](const dispatch::Poll& poll, dispatch::PollDone done) {
+  served.coordinator.on_poll = [&](const services::Poll& poll, services::PollDone done) {
     EXPECT_EQ(poll.session, txn::SessionNumber(12));
     EXPECT_EQ(poll.commands_max, 10u);
     EXPECT_EQ(poll.wait_ms, 500u);
-    const dispatch::Command command{
+    const services::Command command{
         txn::Action::rollback, some_xid(3), {*txn::BranchName::from("b"), txn::Nonce(5)}, "db", 4};
-    done(dispatch::Polled{1234, Term(5), {command}});
+    done(services::Polled{1234, Term(5), {command}});
   };
-  std::vector<dispatch::Report> reported;
-  served.coordinator.on_report = [&](txn::SessionNumber, const dispatch::Report& report) {
+  std::vector<services::Report> reported;
+  served.coordinator.on_report = [&](txn::SessionNumber, const services::Report& report) {
     reported.push_back(report);
   };
   served.start();
@@ -225,8 +225,8 @@ TEST(Handler, CarriesPollsAndReports) {
 
 TEST(Handler, AnswersManyInTheOrderOfTheRequestsWhenTheLastIsKnown) {
   Served served;
-  std::vector<std::pair<std::uint32_t, dispatch::AnswerDone>> waiting;
-  served.coordinator.on_commit = [&](const dispatch::Commit& commit, dispatch::AnswerDone done) {
+  std::vector<std::pair<std::uint32_t, services::AnswerDone>> waiting;
+  served.coordinator.on_commit = [&](const services::Commit& commit, services::AnswerDone done) {
     waiting.emplace_back(commit.xid.sequence, std::move(done));
     if (waiting.size() < 3) return;
     for (auto each = waiting.rbegin(); each != waiting.rend(); ++each)
@@ -368,8 +368,8 @@ TEST(Handler, PassesProblemsOnAndNamesTheLeader) {
   Served served;
   served.coordinator.leader_at.client = "node-2:7400";
   served.coordinator.on_vote = [](const txn::Vote&) { return txn::Answer{Verdict::ask_leader}; };
-  served.coordinator.on_poll = [](const auto&, dispatch::PollDone done) {
-    done(Failure{dispatch::Problem{dispatch::Problem::Code::no_session, "open another", "node-3:7400"}});
+  served.coordinator.on_poll = [](const auto&, services::PollDone done) {
+    done(Failure{services::Problem{services::Problem::Code::no_session, "open another", "node-3:7400"}});
   };
   served.start();
   const auto answer = served.client->vote(some_vote(), 5s);
@@ -445,9 +445,9 @@ TEST(Handler, AnswersACallOfANewerClientAndLetsTheConnectionLive) {
 
 TEST(Handler, ForgetsAnswersWhoseConnectionIsGone) {
   Served served;
-  dispatch::PollDone later;
-  served.coordinator.on_poll = [&](const auto&, dispatch::PollDone done) { later = std::move(done); };
-  served.coordinator.on_close_session = [&](auto) { later(dispatch::Polled{}); };
+  services::PollDone later;
+  served.coordinator.on_poll = [&](const auto&, services::PollDone done) { later = std::move(done); };
+  served.coordinator.on_close_session = [&](auto) { later(services::Polled{}); };
   served.start();
   served.client->poll({}, 60s, [](const auto& polled) {
     EXPECT_EQ(polled.error().failure()->kind, CallFailure::Kind::unanswered);
@@ -463,8 +463,8 @@ TEST(Handler, ForgetsAnswersWhoseConnectionIsGone) {
 
 TEST(Handler, MayBeGoneBeforeTheLastAnswer) {
   Served served;
-  dispatch::PollDone later;
-  served.coordinator.on_poll = [&](const auto&, dispatch::PollDone done) { later = std::move(done); };
+  services::PollDone later;
+  served.coordinator.on_poll = [&](const auto&, services::PollDone done) { later = std::move(done); };
   served.start();
   std::promise<void> failed;
   served.client->poll({}, 60s, [&](const auto&) { failed.set_value(); });
@@ -472,7 +472,7 @@ TEST(Handler, MayBeGoneBeforeTheLastAnswer) {
   served.server.reset();  // and with it the last owner of the handler
   failed.get_future().wait();
   std::promise<void> answered;
-  ASSERT_TRUE(served.loop.post([&](auto&) { later(dispatch::Polled{}); }));
+  ASSERT_TRUE(served.loop.post([&](auto&) { later(services::Polled{}); }));
   ASSERT_TRUE(served.loop.post([&](auto&) { answered.set_value(); }));
   answered.get_future().wait();
 }
@@ -494,12 +494,12 @@ TEST(BlockingChannel, CallsOneAfterAnotherAndConnectsAgain) {
 
 TEST(BlockingChannel, DropsAnAnswerThatComesAfterItsDeadline) {
   Served served;
-  std::vector<dispatch::PollDone> waiting;
-  served.coordinator.on_poll = [&](const auto&, dispatch::PollDone done) {
+  std::vector<services::PollDone> waiting;
+  served.coordinator.on_poll = [&](const auto&, services::PollDone done) {
     waiting.push_back(std::move(done));
   };
   served.coordinator.on_vote = [&](const txn::Vote&) {
-    for (const auto& done : waiting) done(dispatch::Polled{});
+    for (const auto& done : waiting) done(services::Polled{});
     waiting.clear();
     return testing::ScriptedCoordinator::taken();
   };

@@ -1,8 +1,8 @@
 // What is made of measured figures.
-#include "coordinator/cli/commands/perf_probe.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include "coordinator/cli/commands/perf_probe.h"
 
 namespace vow::cli {
 namespace {

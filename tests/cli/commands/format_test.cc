@@ -1,10 +1,9 @@
 // A transaction in words.
-#include "coordinator/cli/format/tx.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "coordinator/cli/format/table.h"
+#include "coordinator/cli/format/tx.h"
 #include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::cli {

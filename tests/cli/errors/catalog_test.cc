@@ -47,11 +47,11 @@ TEST(Explain, EveryReasonHasACode) {
 }
 
 TEST(Explain, EveryProblemHasACode) {
-  for (int number = 1; number <= static_cast<int>(dispatch::Problem::Code::unknown); ++number) {
-    const auto problem = static_cast<dispatch::Problem::Code>(number);
+  for (int number = 1; number <= static_cast<int>(services::Problem::Code::unknown); ++number) {
+    const auto problem = static_cast<services::Problem::Code>(number);
     const Explanation* entry = find_explanation(code_of(problem));
-    ASSERT_NE(entry, nullptr) << dispatch::name(problem);
-    EXPECT_EQ(entry->name, dispatch::name(problem));
+    ASSERT_NE(entry, nullptr) << services::name(problem);
+    EXPECT_EQ(entry->name, services::name(problem));
   }
 }
 

@@ -11,11 +11,11 @@
 #include "coordinator/node/boot.h"
 #include "coordinator/node/disk_thread.h"
 #include "coordinator/node/runner.h"
-#include "storage/snapshot/file_snapshot_store.h"
 #include "storage/disk/posix_disk.h"
 #include "storage/log/sqlite_log_store.h"
-#include "tests/node/journal_machine.h"
+#include "storage/snapshot/file_snapshot_store.h"
 #include "tests/cluster/peers/host.h"
+#include "tests/node/journal_machine.h"
 #include "tests/support/eventually.h"
 #include "tests/support/temporary_directory.h"
 

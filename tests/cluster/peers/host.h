@@ -11,9 +11,9 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/net/server.h"
 #include "coordinator/cluster/peers/links.h"
 #include "coordinator/cluster/peers/service.h"
+#include "coordinator/common/net/server.h"
 #include "tests/support/free_ports.h"
 
 namespace vow::peers {
@@ -126,8 +126,8 @@ class PeerHost {
   std::unique_ptr<PeerLinks> links;
 
  private:
-  static network::ServerOptions server_options(std::uint16_t port) {
-    network::ServerOptions options = peer_server_options();
+  static net::ServerOptions server_options(std::uint16_t port) {
+    net::ServerOptions options = peer_server_options();
     options.port = port != 0 ? port : testing::free_port();
     return options;
   }
@@ -135,7 +135,7 @@ class PeerHost {
     awaited.change([&] { lines.push_back(line); });
   }
 
-  network::Server server_;
+  net::Server server_;
 };
 
 inline raft::Message heartbeat(NodeId from, NodeId to, std::uint64_t nth) {

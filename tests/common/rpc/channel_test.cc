@@ -37,11 +37,11 @@ class ByHand {
       const auto got = socket_.receive();
       VOW_CHECK(got && !got->empty(), "no call comes");
       const auto status = cutter_.feed({reinterpret_cast<const std::uint8_t*>(got->data()), got->size()},
-                                       [this](network::Bytes message) {
+                                       [this](net::Bytes message) {
                                          calls_.push_back(reader_.begin(message)->seqid);
                                          return true;
                                        });
-      VOW_CHECK(status == network::FrameCutter::Status::fed, "no frames come");
+      VOW_CHECK(status == net::FrameCutter::Status::fed, "no frames come");
     }
     const std::int32_t seqid = calls_.front();
     calls_.pop_front();
@@ -63,16 +63,16 @@ class ByHand {
   template <class Body>
   void write(protocol::TMessageType type, std::int32_t seqid, const Body& body) {
     std::string out;
-    const std::size_t begin = network::begin_frame(out);
+    const std::size_t begin = net::begin_frame(out);
     writer_.write(out, type, "ping", seqid, body);
-    network::end_frame(out, begin);
+    net::end_frame(out, begin);
     VOW_CHECK(socket_.send(out), "the client is gone");
   }
 
   RawSocket socket_;
-  network::FrameCutter cutter_{1u << 20};
-  network::MessageReader reader_{network::MessageLimits{}};
-  network::MessageWriter writer_;
+  net::FrameCutter cutter_{1u << 20};
+  net::MessageReader reader_{net::MessageLimits{}};
+  net::MessageWriter writer_;
   std::deque<std::int32_t> calls_;
 };
 
@@ -263,15 +263,15 @@ TEST_F(ChannelTest, ConnectsAgainWhenTheBackOffIsOver) {
 
 TEST_F(ChannelTest, GivesUpAConnectionThatDoesNotComeAbout) {
   // A listener whose queue is full answers no one.
-  network::Socket full(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  net::Socket full(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in here{};
   here.sin_family = AF_INET;
   here.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   ASSERT_EQ(::bind(full.get(), reinterpret_cast<const sockaddr*>(&here), sizeof here), 0);
   ASSERT_EQ(::listen(full.get(), 0), 0);
   std::vector<RawSocket> waiting;
-  waiting.push_back(RawSocket::connect(network::port_of(full)));
-  open({.port = network::port_of(full), .connect_ms_max = 50});
+  waiting.push_back(RawSocket::connect(net::port_of(full)));
+  open({.port = net::port_of(full), .connect_ms_max = 50});
   const auto failure = ping().get();
   ASSERT_TRUE(failure.has_value());
   EXPECT_EQ(failure->kind, Kind::unsent);

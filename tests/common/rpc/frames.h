@@ -30,16 +30,16 @@ inline std::string a_poll(std::int32_t seqid = 1, std::int64_t session = 0) {
 
 inline std::string framed(const std::string& message) {
   std::string out;
-  const std::size_t begin = network::begin_frame(out);
+  const std::size_t begin = net::begin_frame(out);
   out += message;
-  network::end_frame(out, begin);
+  net::end_frame(out, begin);
   return out;
 }
 
 // The length of a frame, and nothing of it.
 inline std::string declared(std::uint32_t bytes) {
   std::string out(4, '\0');
-  network::store_u32(out.data(), bytes);
+  net::store_u32(out.data(), bytes);
   return out;
 }
 

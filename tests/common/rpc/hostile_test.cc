@@ -148,7 +148,7 @@ void expect_vote_taken(Client& client, std::uint32_t sequence) {
 
 TEST(HostileClients, HarmNobodyButThemselves) {
   raise_descriptor_limit();
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.connections_max = connections_max;
   options.partial_bytes_max_total = partial_bytes_max_total;
   options.unsent_bytes_max_total = unsent_bytes_max_total;
@@ -175,7 +175,7 @@ TEST(HostileClients, HarmNobodyButThemselves) {
       attacks.push_back(std::make_unique<Attack>(served.port, act));
     // Where the machine is busy it takes longer until each defence has been needed.
     const auto has_defended_itself = [&] {
-      const network::ServerFigures now = served.server->figures();
+      const net::ServerFigures now = served.server->figures();
       return now.dropped > 100 && now.pauses > 0 && now.accepted > 1000;
     };
     const auto begin = Clock::now();
@@ -186,7 +186,7 @@ TEST(HostileClients, HarmNobodyButThemselves) {
     }
     for (const auto& attack : attacks) rounds.push_back(attack->rounds());
   }
-  const network::ServerFigures figures = served.server->figures();
+  const net::ServerFigures figures = served.server->figures();
   fmt::print(
       "resident {} MiB, then {} MiB at most; {} connections accepted, {} refused, {} dropped, {} pauses, "
       "{} calls; rounds of the attacks: {}\n",

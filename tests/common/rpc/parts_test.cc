@@ -18,21 +18,21 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-using Status = network::FrameCutter::Status;
+using Status = net::FrameCutter::Status;
 
-network::Bytes bytes_of(const std::string& text) {
+net::Bytes bytes_of(const std::string& text) {
   return {reinterpret_cast<const std::uint8_t*>(text.data()), text.size()};
 }
 
 class Cutting : public ::testing::Test {
  protected:
   Status feed(const std::string& bytes) {
-    return cutter_.feed(bytes_of(bytes), [this](network::Bytes message) {
+    return cutter_.feed(bytes_of(bytes), [this](net::Bytes message) {
       messages_.emplace_back(reinterpret_cast<const char*>(message.data()), message.size());
       return messages_.size() < take_;
     });
   }
-  network::FrameCutter cutter_{1000};
+  net::FrameCutter cutter_{1000};
   std::vector<std::string> messages_;
   std::size_t take_ = SIZE_MAX;
 };
@@ -66,8 +66,8 @@ TEST_F(Cutting, KeepsWhatIsNotTakenUntilMoreIsWanted) {
 }
 
 TEST_F(Cutting, AllocatesForWhatArrivedAndNotForWhatWasDeclared) {
-  network::FrameCutter cutter(1u << 30);
-  const auto none = [](network::Bytes) { return true; };
+  net::FrameCutter cutter(1u << 30);
+  const auto none = [](net::Bytes) { return true; };
   EXPECT_EQ(cutter.feed(bytes_of(std::string("\x3f\xff\xff\xff", 4)), none), Status::fed);
   EXPECT_LT(cutter.capacity(), 64u);
   EXPECT_EQ(cutter.feed(bytes_of(std::string(1000, 'x')), none), Status::fed);
@@ -77,11 +77,11 @@ TEST_F(Cutting, AllocatesForWhatArrivedAndNotForWhatWasDeclared) {
 TEST_F(Cutting, RefusesFramesThatAreTooLargeOrEmpty) {
   EXPECT_EQ(feed(framed(std::string(1000, 'x'))), Status::fed);
   EXPECT_EQ(feed(std::string("\x00\x00\x03\xe9", 4)), Status::too_large);
-  network::FrameCutter other(1000);
-  EXPECT_EQ(other.feed(bytes_of(std::string("\xff\xff\xff\xff", 4)), [](network::Bytes) { return true; }),
+  net::FrameCutter other(1000);
+  EXPECT_EQ(other.feed(bytes_of(std::string("\xff\xff\xff\xff", 4)), [](net::Bytes) { return true; }),
             Status::too_large);
-  network::FrameCutter third(1000);
-  EXPECT_EQ(third.feed(bytes_of(std::string(4, '\0')), [](network::Bytes) { return true; }), Status::empty);
+  net::FrameCutter third(1000);
+  EXPECT_EQ(third.feed(bytes_of(std::string(4, '\0')), [](net::Bytes) { return true; }), Status::empty);
 }
 
 namespace protocol = apache::thrift::protocol;
@@ -90,11 +90,11 @@ std::string a_call(const wire::Vote& vote) {
   std::string out;
   wire::Coordinator_vote_pargs args;
   args.request = &vote;
-  network::MessageWriter().write(out, protocol::T_CALL, "vote", 41, args);
+  net::MessageWriter().write(out, protocol::T_CALL, "vote", 41, args);
   return out;
 }
 
-std::string read_vote(network::MessageReader& reader, const std::string& message, wire::Vote& to) {
+std::string read_vote(net::MessageReader& reader, const std::string& message, wire::Vote& to) {
   const auto head = reader.begin(bytes_of(message));
   if (!head) return "no message";
   wire::Coordinator_vote_args args;
@@ -107,7 +107,7 @@ TEST(Messages, AreReadAsTheyWereWritten) {
   wire::Vote vote;
   vote.xid = "an xid";
   vote.nonce = 12345678901;
-  network::MessageReader reader({});
+  net::MessageReader reader({});
   for (int i = 0; i < 3; ++i) {
     const std::string message = a_call(vote);
     const auto head = reader.begin(bytes_of(message));
@@ -125,7 +125,7 @@ TEST(Messages, ThatAreCutOrPaddedAreRefused) {
   wire::Vote vote;
   vote.xid = "an xid";
   const std::string whole = a_call(vote);
-  network::MessageReader reader({});
+  net::MessageReader reader({});
   wire::Vote read;
   for (std::size_t size = 0; size < whole.size(); ++size)
     EXPECT_NE(read_vote(reader, whole.substr(0, size), read), "") << size;
@@ -138,7 +138,7 @@ TEST(Messages, WithAnyByteChangedAreReadOrRefusedAndNothingElse) {
   vote.xid = "an xid";
   vote.resource = "db";
   const std::string whole = a_call(vote);
-  network::MessageReader reader({});
+  net::MessageReader reader({});
   wire::Vote read;
   std::size_t refused = 0;
   for (std::size_t at = 0; at < whole.size(); ++at)
@@ -160,26 +160,26 @@ std::string crafted(const std::string& body) {
                                 static_cast<std::uint32_t>(body.size()));
     }
   };
-  network::MessageWriter().write(out, protocol::T_CALL, "votes", 1, Raw{body});
+  net::MessageWriter().write(out, protocol::T_CALL, "votes", 1, Raw{body});
   return out;
 }
 
 std::string list_head(char element, std::uint32_t size, char field = 1) {
   std::string out{protocol::T_LIST, '\0', field, element};
   out.append(4, '\0');
-  network::store_u32(out.data() + out.size() - 4, size);
+  net::store_u32(out.data() + out.size() - 4, size);
   return out;
 }
 
 template <class Args>
-std::string why_refused(network::MessageReader& reader, const std::string& message) {
+std::string why_refused(net::MessageReader& reader, const std::string& message) {
   if (!reader.begin(bytes_of(message))) return "no message";
   Args args;
   return reader.read(args);
 }
 
 TEST(Messages, MayNotDeclareMoreElementsThanTheyHaveBytes) {
-  network::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 100'000'000});
+  net::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 100'000'000});
   const auto why = [&](const std::string& body) {
     return why_refused<wire::Coordinator_votes_args>(reader, crafted(body));
   };
@@ -196,7 +196,7 @@ TEST(Messages, MayNotDeclareMoreElementsThanTheyHaveBytes) {
 }
 
 TEST(Messages, MayBeReadWithoutEndByOneReader) {
-  network::MessageReader reader({});
+  net::MessageReader reader({});
   wire::Vote vote;
   wire::Vote read;
   vote.xid = std::string(60'000, 'x');
@@ -205,7 +205,7 @@ TEST(Messages, MayBeReadWithoutEndByOneReader) {
 }
 
 TEST(Messages, MayNotHoldMoreElementsThanAreAllowed) {
-  network::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 10});
+  net::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 10});
   const auto votes = [](char count) {
     return crafted(list_head(protocol::T_STRUCT, static_cast<std::uint32_t>(count)) +
                    std::string(static_cast<std::size_t>(count) + 1, '\0'));
@@ -215,7 +215,7 @@ TEST(Messages, MayNotHoldMoreElementsThanAreAllowed) {
 }
 
 TEST(Messages, MayNotHoldStringsLongerThanAllowed) {
-  network::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 10});
+  net::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 10});
   wire::Vote vote;
   wire::Vote read;
   vote.xid = std::string(1000, 'x');
@@ -225,7 +225,7 @@ TEST(Messages, MayNotHoldStringsLongerThanAllowed) {
 }
 
 TEST(Messages, MayNotNestForEver) {
-  network::MessageReader reader({});
+  net::MessageReader reader({});
   std::string nested;
   for (int i = 0; i < 100'000; ++i) nested += std::string{protocol::T_STRUCT, 0, 9};
   EXPECT_NE(why_refused<wire::Coordinator_votes_args>(reader, crafted(nested)), "");

@@ -20,7 +20,7 @@ namespace vow::rpc {
 
 class RawSocket {
  public:
-  explicit RawSocket(network::Socket socket) : socket_(std::move(socket)) {}
+  explicit RawSocket(net::Socket socket) : socket_(std::move(socket)) {}
   static RawSocket connect(std::uint16_t port) { return connect(port, 0); }
   // For one who reads nothing: the other side cannot send much to it.
   static RawSocket connect_with_little_room(std::uint16_t port) { return connect(port, 4096); }
@@ -62,7 +62,7 @@ class RawSocket {
 
  private:
   static RawSocket connect(std::uint16_t port, int receive_bytes) {
-    network::Socket socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    net::Socket socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     if (receive_bytes > 0) testing::leave_little_room(socket.get(), receive_bytes);
     sockaddr_in to{};
     to.sin_family = AF_INET;
@@ -73,22 +73,22 @@ class RawSocket {
     return RawSocket(std::move(socket));
   }
 
-  network::Socket socket_;
+  net::Socket socket_;
 };
 
 class RawListener {
  public:
   RawListener() {
-    auto socket = network::listen_at("127.0.0.1", 0);
+    auto socket = net::listen_at("127.0.0.1", 0);
     VOW_CHECK(socket.ok(), "cannot listen on loopback");
     socket_ = std::move(*socket);
   }
-  [[nodiscard]] std::uint16_t port() const { return network::port_of(socket_); }
+  [[nodiscard]] std::uint16_t port() const { return net::port_of(socket_); }
   // The next connection; waits for it, but not for ever.
   RawSocket accept() {
     pollfd waited{socket_.get(), POLLIN, 0};
     VOW_CHECK(::poll(&waited, 1, 10'000) == 1, "nobody connects");
-    network::Socket accepted(::accept4(socket_.get(), nullptr, nullptr, SOCK_CLOEXEC));
+    net::Socket accepted(::accept4(socket_.get(), nullptr, nullptr, SOCK_CLOEXEC));
     VOW_CHECK(accepted.is_open(), "cannot accept");
     return RawSocket(std::move(accepted));
   }
@@ -98,7 +98,7 @@ class RawListener {
   }
 
  private:
-  network::Socket socket_;
+  net::Socket socket_;
 };
 
 }  // namespace vow::rpc

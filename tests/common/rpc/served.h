@@ -9,11 +9,11 @@
 #include <thread>
 #include <vector>
 
+#include "coordinator/api/thrift/handler.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/net/server.h"
 #include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
-#include "coordinator/api/thrift/handler.h"
 #include "tests/support/eventually.h"
 #include "tests/support/scripted_coordinator.h"
 
@@ -40,12 +40,12 @@ class Lines {
 
 class Served {
  public:
-  explicit Served(network::ServerOptions options = {}, HandlerOptions handler = {},
+  explicit Served(net::ServerOptions options = {}, HandlerOptions handler = {},
                   std::size_t tasks_max = 65'536)
       : loop(coordinator, tasks_max) {
     options.log = [this](std::string line) { lines.add(std::move(line)); };
-    server = std::make_unique<network::Server>(options,
-                                               std::make_shared<Handler>(handler, loop, options.io_threads));
+    server =
+        std::make_unique<net::Server>(options, std::make_shared<Handler>(handler, loop, options.io_threads));
   }
   ~Served() {
     if (server) server->stop();
@@ -65,7 +65,7 @@ class Served {
   testing::ScriptedCoordinator coordinator;
   Lines lines;
   testing::ThreadLoop loop;
-  std::unique_ptr<network::Server> server;
+  std::unique_ptr<net::Server> server;
   std::uint16_t port = 0;
   Reactor reactor;
   std::unique_ptr<Channel> channel;

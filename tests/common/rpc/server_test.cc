@@ -40,7 +40,7 @@ void expect_closed(Served& served, const std::string& bytes, const std::string& 
 
 TEST(ServerListens, AtIPv4AndIPv6AndNames) {
   for (const std::string address : {"127.0.0.1", "::1", "localhost"}) {
-    network::ServerOptions options;
+    net::ServerOptions options;
     options.address = address;
     Served served(options);
     served.start();
@@ -52,18 +52,18 @@ TEST(ServerListens, AtIPv4AndIPv6AndNames) {
 TEST(ServerListens, OrSaysWhyNot) {
   Served first;
   first.start();
-  network::ServerOptions taken;
+  net::ServerOptions taken;
   taken.port = first.port;
   testing::ThreadLoop loop(first.coordinator);
   const auto service = std::make_shared<Handler>(HandlerOptions{}, loop, 2);
-  const auto in_use = network::Server(taken, service).start();
+  const auto in_use = net::Server(taken, service).start();
   ASSERT_FALSE(in_use.ok());
   EXPECT_THAT(in_use.error(), HasSubstr("Address already in use"));
-  network::ServerOptions elsewhere;
+  net::ServerOptions elsewhere;
   elsewhere.address = "192.0.2.1";
-  EXPECT_THAT(network::Server(elsewhere, service).start().error(), HasSubstr("cannot listen at 192.0.2.1"));
+  EXPECT_THAT(net::Server(elsewhere, service).start().error(), HasSubstr("cannot listen at 192.0.2.1"));
   elsewhere.address = "no-such-host.invalid";
-  EXPECT_THAT(network::Server(elsewhere, service).start().error(),
+  EXPECT_THAT(net::Server(elsewhere, service).start().error(),
               HasSubstr("cannot listen at no-such-host.invalid"));
 }
 
@@ -86,7 +86,7 @@ TEST(Server, ClosesOnCallsThatCannotBeRead) {
 }
 
 TEST(Server, ClosesOnWhatIsLargerThanAllowed) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.frame_bytes_max = 10'000;
   HandlerOptions handler;
   handler.limits = {.string_bytes_max = 100, .container_elements_max = 50};
@@ -124,7 +124,7 @@ TEST(Server, LogsAFewDropsASecondAndCountsTheRest) {
 }
 
 TEST(Server, RefusesConnectionsBeyondTheirNumberUntilOneLeaves) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.connections_max = 3;
   Served served(options);
   served.start();
@@ -141,7 +141,7 @@ TEST(Server, RefusesConnectionsBeyondTheirNumberUntilOneLeaves) {
 }
 
 TEST(Server, RefusesConnectionsOnceAsManyFilesAreOpenAsItMayTake) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.descriptors_max = 200;
   Served served(options);
   served.start();
@@ -155,7 +155,7 @@ TEST(Server, RefusesConnectionsOnceAsManyFilesAreOpenAsItMayTake) {
 }
 
 TEST(Server, ClosesAFrameThatTricklesIn) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.frame_ms_max = 100;
   Served served(options);
   served.start();
@@ -169,7 +169,7 @@ TEST(Server, ClosesAFrameThatTricklesIn) {
 }
 
 TEST(Server, ClosesAConnectionThatMakesNoFirstCall) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.first_call_ms_max = 1000;
   Served served(options);
   served.start();
@@ -181,7 +181,7 @@ TEST(Server, ClosesAConnectionThatMakesNoFirstCall) {
 }
 
 TEST(Server, ClosesAnIdleConnectionButNotOneThatWaitsForAnAnswer) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.idle_ms = 500;
   Served served(options);
   served.coordinator.on_poll = [](const auto&, const auto&) {};  // for ever
@@ -196,15 +196,15 @@ TEST(Server, ClosesAnIdleConnectionButNotOneThatWaitsForAnAnswer) {
 }
 
 TEST(Server, StopsReadingAConnectionWithTooManyCallsInFlight) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.calls_in_flight_max = 100;
   Served served(options);
-  std::vector<dispatch::PollDone> waiting;
-  served.coordinator.on_poll = [&](const auto&, dispatch::PollDone done) {
+  std::vector<services::PollDone> waiting;
+  served.coordinator.on_poll = [&](const auto&, services::PollDone done) {
     waiting.push_back(std::move(done));
   };
   served.coordinator.on_close_session = [&](auto) {
-    for (const auto& done : std::exchange(waiting, {})) done(dispatch::Polled{});
+    for (const auto& done : std::exchange(waiting, {})) done(services::Polled{});
   };
   served.start();
   // On the first I/O thread; the eager one comes to the second, and is alone there.
@@ -220,18 +220,18 @@ TEST(Server, StopsReadingAConnectionWithTooManyCallsInFlight) {
 
   // With answers it goes on, at once, and none is lost.
   std::size_t answers = 0;
-  network::FrameCutter cutter(1u << 20);
+  net::FrameCutter cutter(1u << 20);
   EXPECT_TRUE(eventually(
       [&] {
         EXPECT_TRUE(served.client->close_session({}, 10s).ok());
         const auto got = eager.receive(1ms);
         if (!got) return true;
         EXPECT_EQ(cutter.feed({reinterpret_cast<const std::uint8_t*>(got->data()), got->size()},
-                              [&](network::Bytes) {
+                              [&](net::Bytes) {
                                 ++answers;
                                 return true;
                               }),
-                  network::FrameCutter::Status::fed);
+                  net::FrameCutter::Status::fed);
         return answers == 1000;
       },
       0ms, 4s));
@@ -257,7 +257,7 @@ class Deaf {
 };
 
 TEST(Server, StopsReadingAPeerThatTakesNoAnswersAndThenDropsIt) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.unsent_bytes_max = 100'000;
   options.slow_peer_ms = 1000;
   Served served(options);
@@ -267,7 +267,7 @@ TEST(Server, StopsReadingAPeerThatTakesNoAnswersAndThenDropsIt) {
   EXPECT_TRUE(eventually(
       [&] {
         deaf.push();
-        const network::ServerFigures figures = served.server->figures();
+        const net::ServerFigures figures = served.server->figures();
         unsent = std::max(unsent, figures.unsent_bytes);
         return figures.dropped == 1;
       },
@@ -281,23 +281,22 @@ TEST(Server, StopsReadingAPeerThatTakesNoAnswersAndThenDropsIt) {
 }
 
 TEST(Server, SendsOneAnswerHoweverLargeItIs) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.unsent_bytes_max = 10'000;
   Served served(options);
-  served.coordinator.on_poll = [](const auto&, const dispatch::PollDone& done) {
-    const dispatch::Command command{
+  served.coordinator.on_poll = [](const auto&, const services::PollDone& done) {
+    const services::Command command{
         txn::Action::commit, some_xid(3), {*txn::BranchName::from("b"), txn::Nonce(5)}, "db", 1};
-    done(dispatch::Polled{1, Term(1), std::vector<dispatch::Command>(50'000, command)});
+    done(services::Polled{1, Term(1), std::vector<services::Command>(50'000, command)});
   };
   served.start();
   RawSocket client = RawSocket::connect_with_little_room(served.port);
   client.send(a_poll());
   std::string answer;
   const auto size = [&] {
-    return network::frame_header_bytes +
-           network::load_u32(reinterpret_cast<const std::uint8_t*>(answer.data()));
+    return net::frame_header_bytes + net::load_u32(reinterpret_cast<const std::uint8_t*>(answer.data()));
   };
-  while (answer.size() < network::frame_header_bytes || answer.size() < size()) {
+  while (answer.size() < net::frame_header_bytes || answer.size() < size()) {
     const auto more = client.receive();
     ASSERT_TRUE(more) << "closed after " << answer.size() << " bytes";
     ASSERT_FALSE(more->empty()) << "no more after " << answer.size() << " bytes";
@@ -307,7 +306,7 @@ TEST(Server, SendsOneAnswerHoweverLargeItIs) {
 }
 
 TEST(Server, DoesNotBlameAPeerForAnswersThatItHasNotSentYet) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.slow_peer_ms = 0;  // looked at every 10 ms, also in the middle of turns
   Served served(options);
   served.start();
@@ -320,7 +319,7 @@ TEST(Server, DoesNotBlameAPeerForAnswersThatItHasNotSentYet) {
 }
 
 TEST(Server, BoundsUnfinishedFramesOfAllConnectionsTogether) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.partial_bytes_max_total = 1u << 20;
   Served served(options);
   served.start();
@@ -348,7 +347,7 @@ TEST(Server, BoundsUnfinishedFramesOfAllConnectionsTogether) {
 }
 
 TEST(Server, BoundsUntakenAnswersOfAllConnectionsTogether) {
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.unsent_bytes_max_total = 300'000;
   options.unsent_bytes_max = 100'000;
   Served served(options);
@@ -375,7 +374,7 @@ TEST(Server, CountsWhatComesAndGoes) {
   std::size_t got = 0;
   while (served.server->figures().bytes_out == 0 || got < served.server->figures().bytes_out)
     got += client.receive(std::chrono::milliseconds(1))->size();
-  const network::ServerFigures figures = served.server->figures();
+  const net::ServerFigures figures = served.server->figures();
   EXPECT_EQ(figures.calls, 2u);
   EXPECT_EQ(figures.calls_in_flight, 0u);
   EXPECT_EQ(figures.bytes_in, 2 * ping.size());
@@ -423,10 +422,10 @@ TEST(Server, ServesGeneratedProcessors) {
   const auto processor =
       std::make_shared<wire::peer::PeerAsyncProcessor>(std::make_shared<GeneratedHandler>());
   Lines lines;
-  network::ServerOptions options;
+  net::ServerOptions options;
   options.string_bytes_max = 100;
   options.log = [&](std::string line) { lines.add(std::move(line)); };
-  network::Server server(options, processor);
+  net::Server server(options, processor);
   const std::uint16_t port = *server.start();
   Reactor reactor;
   Channel channel(reactor, {.port = port});

@@ -5,12 +5,12 @@ vow_test(sdk_names
 
 vow_test(sdk_client
   SOURCES ../transaction/completion_callbacks_test.cc ../transaction/begin_test.cc client_test.cc ../transaction/deadlock_reporter_test.cc recent_branches_test.cc newer_coordinator_test.cc ../support/parallel_test.cc ../propagation/serve_test.cc ../propagation/shared_branches_test.cc
-  DEPENDS sdk cell_in_process
+  DEPENDS sdk in_process_cluster
   LABELS asan tsan
   SHARDS 3)
 
 vow_test(sdk_outage
   SOURCES outage_test.cc
-  DEPENDS sdk cell_in_process
+  DEPENDS sdk in_process_cluster
   LABELS slow
   SHARDS 2)

@@ -416,7 +416,7 @@ TEST_F(ClientTest, SaysRolledBackOnlyIfThatIsCertain) {
   // One that is open for ever takes the only place; ours is refused, and rolled back for certain.
   const auto result = client.try_run("take", {.retry = retry::never()}, [&](tx& in) {
     stock.in(in).add("thing", -1);
-    full.on_loop([&](dispatch::Coordinator& coordinator) {
+    full.on_loop([&](services::Coordinator& coordinator) {
       txn::Vote vote;
       vote.xid = coordinator.begin(60).value().xid;
       vote.preparation = {*txn::BranchName::from("b"), txn::Nonce(1)};

@@ -9,8 +9,8 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/in_process_cluster.h"
 #include "tests/support/eventually.h"
+#include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"
 
 #include "vow/client.h"

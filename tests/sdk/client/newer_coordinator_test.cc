@@ -12,10 +12,10 @@ TEST(NewerCoordinator, GetsNothingElseThanWhatItAsksFor) {
   rpc::Served served;
   bool serves = false;  // the loop's, as is_asked
   bool is_asked = false;
-  served.coordinator.on_open_session = [&](const dispatch::OpenSession& request) {
+  served.coordinator.on_open_session = [&](const services::OpenSession& request) {
     serves = !request.serves.empty();
     is_asked = false;  // what came over a session that the client has just given up is lost
-    return dispatch::SessionOpened{.session = txn::session_number(Term(2), 5),
+    return services::SessionOpened{.session = txn::session_number(Term(2), 5),
                                    .cell = 7,
                                    .incarnation = 3,
                                    .term = Term(2),
@@ -23,11 +23,11 @@ TEST(NewerCoordinator, GetsNothingElseThanWhatItAsksFor) {
                                    .expires_after_ms = 30'000,
                                    .timeout_s_max = 3'600};
   };
-  served.coordinator.on_poll = [&](const auto&, const dispatch::PollDone& done) {
+  served.coordinator.on_poll = [&](const auto&, const services::PollDone& done) {
     if (!serves || std::exchange(is_asked, true)) return;  // it waits
     const txn::Preparation prepared{*txn::BranchName::from("a"), txn::Nonce(9)};
     const txn::Preparation shared{*txn::BranchName::from("b"), {}};
-    done(dispatch::Polled{.clock_ms = 1'700'000'000'000,
+    done(services::Polled{.clock_ms = 1'700'000'000'000,
                           .term = Term(2),
                           .commands = {{unknown, rpc::some_xid(), prepared, "stock-db", 1},
                                        {unknown, rpc::some_xid(), shared, "stock-db", 1}}});

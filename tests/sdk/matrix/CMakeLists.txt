@@ -5,7 +5,7 @@ vow_test_program(matrix_actor SOURCES actor.cc DEPENDS sdk_postgres sdk_mysql sd
 
 vow_test_program(sdk_matrix_test
   SOURCES matrix_test.cc stage.cc
-  DEPENDS sdk_postgres sdk_mysql sdk_sqlite cell_in_process postgres_server mysql_server
+  DEPENDS sdk_postgres sdk_mysql sdk_sqlite in_process_cluster postgres_server mysql_server
   LINKS GTest::gmock GTest::gtest_main)
 vow_test_runs(sdk_matrix_test VOW_ACTOR matrix_actor)
 

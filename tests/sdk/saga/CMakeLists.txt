@@ -1,4 +1,4 @@
 vow_test(sdk_sagas
   SOURCES sagas_test.cc
-  DEPENDS sdk_postgres sdk_mysql sdk_sqlite cell_in_process postgres_server mysql_server
+  DEPENDS sdk_postgres sdk_mysql sdk_sqlite in_process_cluster postgres_server mysql_server
   LABELS slow)

@@ -11,7 +11,7 @@ namespace {
 
 // What the kernel answers to somebody else who wants the port for a socket of the usual kind.
 int error_of_taking(std::uint16_t port) {
-  const network::Socket other(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const net::Socket other(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_port = htons(port);
@@ -23,7 +23,7 @@ TEST(HeldPort, StaysItsServersWhileThatIsStopped) {
   const HeldPort port;
   for (int start = 0; start < 2; ++start) {
     EXPECT_EQ(error_of_taking(port.number()), EADDRINUSE);
-    const auto server = network::listen_at("127.0.0.1", port.number());
+    const auto server = net::listen_at("127.0.0.1", port.number());
     EXPECT_TRUE(server.ok()) << server.error();
   }
 }

@@ -6,7 +6,7 @@
 
 #include "coordinator/service/delivery/timer_wheel.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 TEST(Backoff, DoublesUpToTheCapAndIsDrawnFromTheUpperHalf) {
@@ -107,4 +107,4 @@ TEST_F(WheelTest, WhatIsDueMayBackOffAgainAtOnce) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -2,7 +2,7 @@
 // make.
 #include "tests/service/delivery/fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 class DeliveryBounds : public DeliveryTest {
@@ -138,4 +138,4 @@ TEST_F(DeliveryBounds, NamesOfResourcesThatWereOfUseAreNotKeptForEver) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

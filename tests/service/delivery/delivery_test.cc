@@ -1,7 +1,7 @@
 // What the delivery promises, one promise to a test.
 #include "tests/service/delivery/fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 // --- handing out
@@ -271,4 +271,4 @@ TEST_F(DeliveryTest, WhatNobodyUsesIsNotShown) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -1,7 +1,7 @@
 // What becomes of a command whose participant fails or falls silent.
 #include "tests/service/delivery/fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using DeliveryFailure = DeliveryTest;
@@ -159,4 +159,4 @@ TEST_F(DeliveryFailure, ReportsKeepASessionAliveOnlyWhileTheySaySomethingNew) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -11,7 +11,7 @@
 
 #include "tests/service/delivery/test_util.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class DeliveryTest : public ::testing::Test {
  protected:
@@ -76,4 +76,4 @@ class DeliveryTest : public ::testing::Test {
   std::map<std::uint64_t, std::uint64_t> polls;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

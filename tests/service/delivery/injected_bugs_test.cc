@@ -4,7 +4,7 @@
 #include "coordinator/common/base/bug_injection.h"
 #include "tests/service/delivery/model.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 // Whether some of a few worlds breaks a promise.
@@ -24,12 +24,12 @@ bool is_caught() {
 class PlantedDelivery : public ::testing::TestWithParam<const char*> {
  protected:
   PlantedDelivery() { make_checks_throw(); }
-  ~PlantedDelivery() override { plant::active = nullptr; }
+  ~PlantedDelivery() override { bugs::active = nullptr; }
 };
 
 TEST_P(PlantedDelivery, IsCaught) {
   EXPECT_FALSE(is_caught()) << "without the bug";
-  plant::active = GetParam();
+  bugs::active = GetParam();
   EXPECT_TRUE(is_caught());
 }
 
@@ -39,4 +39,4 @@ INSTANTIATE_TEST_SUITE_P(Bugs, PlantedDelivery,
                          [](const auto& bug) { return std::string(bug.param); });
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -7,7 +7,7 @@
 
 #include "tests/service/delivery/test_util.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 class BalancingTest : public ::testing::Test {
@@ -156,4 +156,4 @@ TEST(PolicyNames, AreReadAsTheyArePrinted) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

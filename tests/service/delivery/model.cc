@@ -5,7 +5,7 @@
 
 #include "tests/service/delivery/test_util.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 const std::vector<std::string> resources = {"ledger", "mail", "stock"};
@@ -265,7 +265,7 @@ void DeliveryWorld::report(txn::SessionNumber session, Process& process) {
 }
 
 void DeliveryWorld::send(txn::SessionNumber session, const Command& command, bool done, bool elsewhere) {
-  Report report = dispatch::failed(command, "no");
+  Report report = services::failed(command, "no");
   report.done = done;
   report.elsewhere = elsewhere;
   if (Told* told = find(command)) {
@@ -309,4 +309,4 @@ void DeliveryWorld::check() {
             delivery_.undelivered());
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -12,7 +12,7 @@
 
 #include "coordinator/service/delivery/delivery.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 class DeliveryWorld {
  public:
@@ -95,4 +95,4 @@ class DeliveryWorld {
   Seen seen_;
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

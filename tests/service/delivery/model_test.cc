@@ -1,9 +1,9 @@
 // Whatever participants do: nothing is lost, nothing is done twice at once, and all ends well.
-#include <gtest/gtest.h>
-
 #include "tests/service/delivery/model.h"
 
-namespace vow::dispatch {
+#include <gtest/gtest.h>
+
+namespace vow::services {
 namespace {
 
 TEST(DeliveryModel, WhateverHappensAllIsConfirmedInTheEnd) {
@@ -32,4 +32,4 @@ TEST(DeliveryModel, WhateverHappensAllIsConfirmedInTheEnd) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -1,7 +1,7 @@
 // Which participant gets a command.
 #include "tests/service/delivery/fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using DeliveryChoice = DeliveryTest;
@@ -172,4 +172,4 @@ TEST_F(DeliveryChoice, AFullBacklogIsSaid) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

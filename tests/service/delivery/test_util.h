@@ -6,7 +6,7 @@
 
 #include "coordinator/service/delivery/delivery.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 inline txn::Xid xid_of(std::uint32_t sequence) {
   return {.cell = 1,
@@ -49,4 +49,4 @@ inline Report elsewhere(const Command& command) {
   return report;
 }
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -3,7 +3,7 @@
 
 #include "tests/service/coordinator_fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using wire::LockState;
@@ -202,4 +202,4 @@ TEST_F(LockManagerTest, LeavesRoomForOthersAlsoIfRequestsComeAtOnce) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -1,7 +1,7 @@
 // Sagas whose steps a program adds while it runs.
 #include "tests/service/saga/fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using sagas::Answer;
@@ -141,4 +141,4 @@ TEST_F(SagasOfPrograms, AnswerAfterAWhileInAnyCase) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

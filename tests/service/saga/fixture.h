@@ -7,7 +7,7 @@
 #include "coordinator/state/saga/definition_parser.h"
 #include "tests/service/coordinator_fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 
 // Services that are called by HTTP, and answer as the test says.
 struct Services : StepCaller {
@@ -88,4 +88,4 @@ class DrivenSagas : protected Services, public NodeCoordinatorTest {
   }
 };
 
-}  // namespace vow::dispatch
+}  // namespace vow::services

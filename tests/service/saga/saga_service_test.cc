@@ -2,7 +2,7 @@
 #include "coordinator/service/status/diagnostics.h"
 #include "tests/service/saga/fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using sagas::Answer;
@@ -381,4 +381,4 @@ TEST_F(DrivenSagas, TryAgainAtOnceWhenAskedTo) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

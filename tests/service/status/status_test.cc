@@ -3,7 +3,7 @@
 #include "coordinator/service/status/monitor.h"
 #include "tests/service/coordinator_fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using ::testing::Contains;
@@ -213,4 +213,4 @@ TEST(LastHour, CountsACommitInTheSecondOfItsDecisionAndForgetsItAfterAnHour) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

@@ -14,7 +14,7 @@
 
 #include "coordinator/common/base/random.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using ::testing::ElementsAre;
@@ -200,4 +200,4 @@ TEST_F(DeadlocksTest, EverybodyCommitsAndTheOldestNeverGivesWay) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

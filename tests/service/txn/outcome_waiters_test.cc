@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using txn::Verdict;
@@ -114,4 +114,4 @@ TEST_F(WaitersTest, AtTheEndEveryoneIsTold) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

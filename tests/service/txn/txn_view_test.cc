@@ -1,7 +1,7 @@
 // What operators and monitoring see of a coordinator.
 #include "tests/service/coordinator_fixture.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 namespace {
 
 using ::testing::HasSubstr;
@@ -165,4 +165,4 @@ TEST_F(NodeCoordinatorTest, IsReadyWhenEveryCheckIs) {
 }
 
 }  // namespace
-}  // namespace vow::dispatch
+}  // namespace vow::services

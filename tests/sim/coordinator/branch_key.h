@@ -9,7 +9,7 @@
 #include "coordinator/common/types/branch.h"
 #include "coordinator/common/types/xid.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 struct BranchKey {
   txn::Xid xid;
@@ -28,4 +28,4 @@ struct BranchKey {
                      key.preparation.nonce.value());
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

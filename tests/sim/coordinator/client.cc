@@ -5,11 +5,11 @@
 #include "coordinator/service/node_coordinator.h"
 #include "tests/sim/coordinator/program.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 namespace {
 
-using dispatch::NodeCoordinator;
-using dispatch::Problem;
+using services::NodeCoordinator;
+using services::Problem;
 
 // Client addresses are the ids of their nodes.
 NodeId node_at(const std::string& address) {
@@ -88,7 +88,7 @@ void Client::enlist(const txn::Enlistment& enlistment, Answered done) {
       std::move(done));
 }
 
-void Client::commit(const dispatch::Commit& commit, Time patience, Answered done) {
+void Client::commit(const services::Commit& commit, Time patience, Answered done) {
   const NodeId to = somebody();
   ask_about(
       to, patience,
@@ -135,7 +135,7 @@ void Client::ask_outcome(NodeId at, const txn::Xid& xid, const std::optional<txn
 }
 
 void Client::begin_transaction(std::uint32_t timeout_s, std::function<void(std::optional<txn::Xid>)> done) {
-  using Begun = Result<dispatch::Begun, Problem>;
+  using Begun = Result<services::Begun, Problem>;
   ask<Begun>(
       contact(), habits_.patience,
       [timeout_s](NodeCoordinator& coordinator, const std::function<void(Begun)>& reply) {
@@ -146,20 +146,20 @@ void Client::begin_transaction(std::uint32_t timeout_s, std::function<void(std::
       });
 }
 
-void Client::report(const std::vector<dispatch::Report>& reports) {
+void Client::report(const std::vector<services::Report>& reports) {
   if (!session_) return;
   const txn::SessionNumber number = session_->session;
   ask<bool>(
       contact(), habits_.patience,
       [number, reports](NodeCoordinator& coordinator, const std::function<void(bool)>& reply) {
-        for (const dispatch::Report& each : reports) coordinator.report(number, each);
+        for (const services::Report& each : reports) coordinator.report(number, each);
         reply(true);
       },
       [](const std::optional<bool>&) {});
 }
 
 void Client::ask_about_saga(const SagaRequest& request, SagaHeard done) {
-  using Stands = Result<dispatch::SagaStands, Problem>;
+  using Stands = Result<services::SagaStands, Problem>;
   ask<Stands>(
       contact(), 4 * habits_.patience,
       [request](NodeCoordinator& coordinator, const std::function<void(Stands)>& reply) {
@@ -168,14 +168,14 @@ void Client::ask_about_saga(const SagaRequest& request, SagaHeard done) {
       [done = std::move(done)](const std::optional<Stands>& stands) {
         if (stands && stands->ok()) return done(stands->value());
         const bool has_ended = stands && stands->error().code == Problem::Code::not_found;
-        done(has_ended ? std::optional(dispatch::SagaStands()) : std::nullopt);
+        done(has_ended ? std::optional(services::SagaStands()) : std::nullopt);
       });
 }
 
 void Client::add_step(const sagas::AddStep& step, SagaHeard done) {
   const auto wait_ms = static_cast<std::uint32_t>(2 * habits_.patience / millisecond);
   ask_about_saga(
-      [step, wait_ms](NodeCoordinator& coordinator, dispatch::SagaStandsDone reply) {
+      [step, wait_ms](NodeCoordinator& coordinator, services::SagaStandsDone reply) {
         coordinator.add_step(step, wait_ms, std::move(reply));
       },
       std::move(done));
@@ -183,7 +183,7 @@ void Client::add_step(const sagas::AddStep& step, SagaHeard done) {
 
 void Client::end_saga(const sagas::SagaId& saga, const std::optional<std::string>& undo, SagaHeard done) {
   ask_about_saga(
-      [saga, undo](NodeCoordinator& coordinator, dispatch::SagaStandsDone reply) {
+      [saga, undo](NodeCoordinator& coordinator, services::SagaStandsDone reply) {
         coordinator.end_saga(saga, undo, std::move(reply));
       },
       std::move(done));
@@ -199,19 +199,19 @@ NodeId Client::any_node() {
   return hosts.empty() ? NodeId() : hosts[random_.below(hosts.size())]->id();
 }
 
-void Client::keep_session(std::vector<dispatch::Served> serves) {
+void Client::keep_session(std::vector<services::Served> serves) {
   serves_ = std::move(serves);
   owner_ = random_.next() | 1;
   open_session();
 }
 
 void Client::open_session() {
-  using Opened = Result<dispatch::SessionOpened, Problem>;
+  using Opened = Result<services::SessionOpened, Problem>;
   session_.reset();
   const NodeId to = contact();
   ask<Opened>(
       to, habits_.patience,
-      [request = dispatch::OpenSession{name(), serves_, owner_}](NodeCoordinator& coordinator,
+      [request = services::OpenSession{name(), serves_, owner_}](NodeCoordinator& coordinator,
                                                                  const std::function<void(Opened)>& reply) {
         reply(coordinator.open_session(request));
       },
@@ -229,16 +229,16 @@ void Client::open_session() {
 }
 
 void Client::poll() {
-  const dispatch::Poll poll{.session = session_->session,
+  const services::Poll poll{.session = session_->session,
                             .commands_max = 1 + static_cast<std::uint32_t>(random_.below(20)),
                             .wait_ms = habits_.poll_wait_ms};
-  using Polled = Result<dispatch::Polled, Problem>;
+  using Polled = Result<services::Polled, Problem>;
   ask<Polled>(
       contact(), habits_.poll_wait_ms * millisecond + habits_.patience,
       [this, poll](NodeCoordinator& coordinator, std::function<void(Polled)> reply) {
         coordinator.poll(poll, [this, reply = std::move(reply)](Polled polled) {
           if (polled.ok()) {
-            for (const dispatch::Command& each : polled->commands)
+            for (const services::Command& each : polled->commands)
               checker_.commanded({each.xid, each.preparation}, each.action);
           }
           reply(std::move(polled));
@@ -249,14 +249,14 @@ void Client::poll() {
 
 // Without an answer it asks once more: a session is lost only when somebody says so, or when another term
 // answers, which knows its number as somebody else's.
-void Client::polled(const std::optional<Result<dispatch::Polled, Problem>>& polled) {
+void Client::polled(const std::optional<Result<services::Polled, Problem>>& polled) {
   if (polled && !polled->ok()) {
     world_.happened(Rare::session_lost);
     return after(around(random_, habits_.retry), [this] { open_session(); });
   }
   if (polled) {
     learn_clock(polled->value().clock_ms);
-    for (const dispatch::Command& command : polled->value().commands) commanded(command);
+    for (const services::Command& command : polled->value().commands) commanded(command);
     if (polled->value().term != session_->term) return open_session();
   }
   after(random_.below(millisecond), [this] { poll(); });
@@ -277,4 +277,4 @@ void Client::crashed() {
   contact_ = NodeId();
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

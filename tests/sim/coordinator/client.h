@@ -9,15 +9,15 @@
 #include <vector>
 
 #include "coordinator/service/types/requests.h"
+#include "tests/sim/cluster.h"
 #include "tests/sim/coordinator/outcome_checker.h"
 #include "tests/sim/coordinator/process.h"
-#include "tests/sim/cluster.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 class NodeCoordinator;
 }
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class Client : public Process {
  public:
@@ -42,26 +42,26 @@ class Client : public Process {
  protected:
   using Answered = std::function<void(const std::optional<txn::Answer>&)>;
   template <class T>
-  using Request = std::function<void(dispatch::NodeCoordinator&, std::function<void(T)>)>;
+  using Request = std::function<void(services::NodeCoordinator&, std::function<void(T)>)>;
 
   template <class T>
   void ask(NodeId to, Time patience, Request<T> request, std::function<void(std::optional<T>)> done);
   void vote(const txn::Vote& vote, Answered done);
   void enlist(const txn::Enlistment& enlistment, Answered done);
-  void commit(const dispatch::Commit& commit, Time patience, Answered done);
+  void commit(const services::Commit& commit, Time patience, Answered done);
   void roll_back(const txn::Xid& xid, std::uint32_t wait_ms, Answered done);
   void ask_outcome(NodeId at, const txn::Xid& xid, const std::optional<txn::Preparation>& of,
                    txn::Asker asker, Answered done);
   void begin_transaction(std::uint32_t timeout_s, std::function<void(std::optional<txn::Xid>)> done);
-  void report(const std::vector<dispatch::Report>& reports);
+  void report(const std::vector<services::Report>& reports);
   // How far a saga is whose steps this process adds; none: nobody has said so.
-  using SagaHeard = std::function<void(const std::optional<dispatch::SagaStands>&)>;
+  using SagaHeard = std::function<void(const std::optional<services::SagaStands>&)>;
   void add_step(const sagas::AddStep& step, SagaHeard done);
   void end_saga(const sagas::SagaId& saga, const std::optional<std::string>& undo, SagaHeard done);
 
   // Keeps a session with whoever leads, from now on, and polls.
-  void keep_session(std::vector<dispatch::Served> serves);
-  [[nodiscard]] const std::optional<dispatch::SessionOpened>& session() const { return session_; }
+  void keep_session(std::vector<services::Served> serves);
+  [[nodiscard]] const std::optional<services::SessionOpened>& session() const { return session_; }
   // The leader's term clock, as far as it is known here; 0: not at all.
   [[nodiscard]] std::uint64_t leader_clock_ms() const;
   // Who leads, as far as is known here.
@@ -73,7 +73,7 @@ class Client : public Process {
   void look_elsewhere() { contact_ = NodeId(); }
   void turn_to(NodeId leader) { contact_ = leader; }
 
-  virtual void commanded(const dispatch::Command& /*command*/) {}
+  virtual void commanded(const services::Command& /*command*/) {}
   // Under this number the leader knows whether this process is still there.
   [[nodiscard]] std::uint64_t owner() const { return owner_; }
   void crashed() override;
@@ -94,19 +94,19 @@ class Client : public Process {
   void ask_about(NodeId to, Time patience, Request<txn::Answer> request, Answered done);
   void open_session();
   void poll();
-  void polled(const std::optional<Result<dispatch::Polled, dispatch::Problem>>& polled);
+  void polled(const std::optional<Result<services::Polled, services::Problem>>& polled);
   void learn_clock(std::uint64_t clock_ms);
 
   // Sagas that have ended are answered with an empty state.
-  using SagaRequest = std::function<void(dispatch::NodeCoordinator&, dispatch::SagaStandsDone)>;
+  using SagaRequest = std::function<void(services::NodeCoordinator&, services::SagaStandsDone)>;
   void ask_about_saga(const SagaRequest& request, SagaHeard done);
 
   std::uint64_t owner_ = 0;
-  std::vector<dispatch::Served> serves_;
-  std::optional<dispatch::SessionOpened> session_;
+  std::vector<services::Served> serves_;
+  std::optional<services::SessionOpened> session_;
   std::uint64_t clock_ms_ = 0;
   std::uint64_t clock_at_ms_ = 0;
   NodeId contact_;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

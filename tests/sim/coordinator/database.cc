@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 void Database::prepare(const BranchKey& key, const Row& row, std::function<void()> durable) {
   write(key, row, std::move(durable));
@@ -111,4 +111,4 @@ void Database::force(const BranchKey& key, bool committed) {
   durable_[key] = at->second;
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -20,7 +20,7 @@
 #include "tests/sim/coordinator/outcome_checker.h"
 #include "tests/sim/world.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 enum class Standing : std::uint8_t { prepared, committed, rolled_back };
 
@@ -95,4 +95,4 @@ class Database {
   std::uint64_t epoch_ = 1;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

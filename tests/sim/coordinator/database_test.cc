@@ -4,7 +4,7 @@
 
 #include "tests/sim/coordinator/trace_format.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 namespace {
 
 using test::key_of;
@@ -113,4 +113,4 @@ TEST_F(TheDatabase, IsEndedByHandWhateverWasDecided) {
 }
 
 }  // namespace
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -7,7 +7,7 @@
 
 #include "coordinator/common/base/check.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 using txn::Verdict;
 using Kind = WorkRequest::Kind;
@@ -316,4 +316,4 @@ void Initiator::over() {
   if (!is_through()) next(around(random_, finishing_ ? 20 * millisecond : manners_.think));
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -13,7 +13,7 @@
 
 #include "tests/sim/coordinator/participant.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 // What all initiators of a run have to do with.
 struct Business {
@@ -109,4 +109,4 @@ class Initiator final : public Client {
   std::optional<std::pair<Term, txn::SessionNumber>> sequence_of_;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

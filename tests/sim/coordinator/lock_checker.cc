@@ -6,7 +6,7 @@
 
 #include "tests/sim/violation.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 namespace {
 
 std::string named(const locks::Request& request) {
@@ -97,4 +97,4 @@ void LockChecker::write(const std::string& name, std::uint64_t token, std::uint6
         fmt::format("{} wrote {} under token {}, where {} was next", name, value, token, lock.counter));
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

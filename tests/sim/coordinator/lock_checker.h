@@ -17,7 +17,7 @@
 #include "coordinator/state/lock/lock_table.h"
 #include "tests/sim/coordinator/outcome_checker.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class LockChecker {
  public:
@@ -59,4 +59,4 @@ class LockChecker {
   std::vector<std::function<std::vector<locks::Request>()>> processes_;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

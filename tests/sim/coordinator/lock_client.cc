@@ -4,9 +4,9 @@
 
 #include "coordinator/service/node_coordinator.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
-using dispatch::NodeCoordinator;
+using services::NodeCoordinator;
 
 Locker::Locker(const Surroundings& around, NodeId id, std::string name, const Habits& habits,
                LockChecker& checker, const Business& business, Random random)
@@ -33,9 +33,9 @@ void Locker::crashed() {
 }
 
 template <class Asked, class Answer>
-void Locker::send(void (NodeCoordinator::*call)(const Asked&, dispatch::Done<Answer>), Asked request,
+void Locker::send(void (NodeCoordinator::*call)(const Asked&, services::Done<Answer>), Asked request,
                   auto done) {
-  using Told = Result<Answer, dispatch::Problem>;
+  using Told = Result<Answer, services::Problem>;
   ask<Told>(
       somebody(), 2 * habits_.patience,
       [call, request, when_sent = locks_.term()](NodeCoordinator& at,
@@ -47,7 +47,7 @@ void Locker::send(void (NodeCoordinator::*call)(const Asked&, dispatch::Done<Ans
         });
       },
       [this, done](const std::optional<Told>& told) {
-        if (told && !told->ok() && told->error().code == dispatch::Problem::Code::not_ready) look_elsewhere();
+        if (told && !told->ok() && told->error().code == services::Problem::Code::not_ready) look_elsewhere();
         done(told && told->ok() ? std::optional(told->value()) : std::nullopt);
       });
 }
@@ -155,4 +155,4 @@ void Locker::release(const wire::AcquireLock& request) {
   });
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -10,7 +10,7 @@
 #include "tests/sim/coordinator/initiator.h"
 #include "tests/sim/coordinator/lock_checker.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class Locker final : public Client {
  public:
@@ -33,7 +33,7 @@ class Locker final : public Client {
 
   // `done` gets none unless a leader has carried out the call.
   template <class Asked, class Answer>
-  void send(void (dispatch::NodeCoordinator::*call)(const Asked&, dispatch::Done<Answer>), Asked request,
+  void send(void (services::NodeCoordinator::*call)(const Asked&, services::Done<Answer>), Asked request,
             auto done);
   [[nodiscard]] std::uint64_t now_ms() const { return own_clock_.now().monotonic_ms; }
   [[nodiscard]] bool has(std::int64_t lease) const { return lease == lease_ && now_ms() < until_ms_; }
@@ -58,4 +58,4 @@ class Locker final : public Client {
   std::vector<Held> held_;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -1,6 +1,6 @@
 #include "tests/sim/coordinator/nemesis.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 void CellNemesis::begin() {
   again(Chaos::process_crash, 2 * second, &CellNemesis::crash);
@@ -116,4 +116,4 @@ void CellNemesis::leap() {
   world_.happened(Rare::time_leapt);
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -8,7 +8,7 @@
 #include "tests/sim/coordinator/database.h"
 #include "tests/sim/scenario.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class CellNemesis {
  public:
@@ -53,4 +53,4 @@ class CellNemesis {
   bool over_ = false;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -7,9 +7,9 @@
 #include "tests/sim/coordinator/program.h"
 #include "tests/sim/violation.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
-using dispatch::NodeCoordinator;
+using services::NodeCoordinator;
 
 void CellOperator::settle() {
   settling_ = true;
@@ -46,7 +46,7 @@ void CellOperator::force(Database& database, const BranchKey& key) {
     auto& coordinator = dynamic_cast<CellProgram&>(leader->program()).coordinator();
     coordinator.force(
         key.xid, key.preparation.branch, committed, {"the operator", "it cannot finish"},
-        [this, &coordinator, &database, key, committed](const Result<void, dispatch::Problem>& done) {
+        [this, &coordinator, &database, key, committed](const Result<void, services::Problem>& done) {
           if (done.ok()) forced(coordinator, database, key, committed);
         });
   });
@@ -55,7 +55,7 @@ void CellOperator::force(Database& database, const BranchKey& key) {
 void CellOperator::forced(NodeCoordinator& coordinator, Database& database, const BranchKey& key,
                           bool committed) {
   world_.trace.line("operator forced {}", brief(key));
-  const dispatch::Leader* leading = coordinator.leading();
+  const services::Leader* leading = coordinator.leading();
   const txn::Transaction* transaction =
       leading == nullptr ? nullptr : leading->transactions().open().find(key.xid);
   if (transaction != nullptr) {
@@ -78,4 +78,4 @@ void CellOperator::retry_one() {
   });
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

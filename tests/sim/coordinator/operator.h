@@ -6,11 +6,11 @@
 #include "tests/sim/coordinator/database.h"
 #include "tests/sim/scenario.h"
 
-namespace vow::dispatch {
+namespace vow::services {
 class NodeCoordinator;
 }
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class CellOperator {
  public:
@@ -30,7 +30,7 @@ class CellOperator {
   void again();
   void look_after_stuck();
   void force(Database& database, const BranchKey& key);
-  void forced(dispatch::NodeCoordinator& coordinator, Database& database, const BranchKey& key,
+  void forced(services::NodeCoordinator& coordinator, Database& database, const BranchKey& key,
               bool committed);
   void retry_one();
 
@@ -42,4 +42,4 @@ class CellOperator {
   bool settling_ = false;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -1,12 +1,12 @@
 #include "tests/sim/coordinator/options.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 namespace {
 
 // Limits so small that they are reached, in some runs.
-dispatch::LeaderOptions draw_leader(Random& random) {
-  dispatch::LeaderOptions options;
-  dispatch::TransactionsOptions& transactions = options.transactions;
+services::LeaderOptions draw_leader(Random& random) {
+  services::LeaderOptions options;
+  services::TransactionsOptions& transactions = options.transactions;
   if (random.chance(0.15)) transactions.open.open_max = random.between(1, 6);
   if (random.chance(0.4)) transactions.open.marks_max = random.between(1, 6);
   if (random.chance(0.1)) transactions.open.undelivered_max = random.between(1, 6);
@@ -14,7 +14,7 @@ dispatch::LeaderOptions draw_leader(Random& random) {
   transactions.finish_after_ms = random.below(2'000);
   transactions.committed_bits_bytes = random.chance(0.6) ? random.below(600) : 64u << 20;
   transactions.resume_at_once = random.chance(0.5) ? 1 : random.between(2, 4'096);
-  dispatch::DeliveryOptions& delivery = options.delivery;
+  services::DeliveryOptions& delivery = options.delivery;
   delivery.steps_at_once = transactions.resume_at_once;
   delivery.session_expires_ms = random.between(500, 5'000);
   delivery.poll_wait_ms_max = random.between(300, 3'000);
@@ -23,7 +23,7 @@ dispatch::LeaderOptions draw_leader(Random& random) {
   if (random.chance(0.3)) delivery.in_flight_max = random.between(1, 4);
   if (random.chance(0.3)) delivery.assigned_max = random.between(1, 6);
   if (random.chance(0.4)) delivery.backlog_max = random.between(1, 12);
-  delivery.policy = static_cast<dispatch::Policy>(random.below(6));
+  delivery.policy = static_cast<services::Policy>(random.below(6));
   transactions.open.unserved_ms_max = random.below(3'000);
   return options;
 }
@@ -96,4 +96,4 @@ CellOptions draw_cell_options(const Options& options) {
   return cell;
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -5,11 +5,11 @@
 #include "tests/sim/coordinator/database.h"
 #include "tests/sim/coordinator/initiator.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 struct CellOptions {
   txn::DecisionOptions decisions;
-  dispatch::CoordinatorOptions coordinator;
+  services::CoordinatorOptions coordinator;
   std::size_t resources = 0;
   std::size_t instances_max = 0;  // of one resource
   std::size_t initiators = 0;
@@ -24,4 +24,4 @@ struct CellOptions {
 
 [[nodiscard]] CellOptions draw_cell_options(const Options& options);
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

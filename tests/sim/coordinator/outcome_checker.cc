@@ -6,7 +6,7 @@
 
 #include "tests/sim/violation.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 namespace {
 
 using txn::Reason;
@@ -274,4 +274,4 @@ void OutcomeChecker::check_end() const {
   }
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

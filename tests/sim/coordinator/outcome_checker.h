@@ -21,15 +21,15 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/state/machine/command.h"
 #include "coordinator/common/types/verdict.h"
+#include "coordinator/state/machine/command.h"
 #include "coordinator/state/txn/open_transactions.h"
 #include "storage/entry.h"
 #include "tests/sim/coordinator/branch_key.h"
 #include "tests/sim/coordinator/saga_checker.h"
 #include "tests/sim/world.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class OutcomeChecker {
  public:
@@ -106,4 +106,4 @@ class OutcomeChecker {
   Term past_before_;  // transactions of earlier terms are past, whatever their deadlines
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -5,7 +5,7 @@
 #include "tests/sim/coordinator/trace_format.h"
 #include "tests/sim/violation.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 namespace {
 
 using test::decide;
@@ -171,4 +171,4 @@ TEST_F(TheOutcomeChecker, WantsADecisionBehindEveryBit) {
 }
 
 }  // namespace
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

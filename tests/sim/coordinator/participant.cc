@@ -8,7 +8,7 @@
 
 #include "coordinator/common/base/bug_injection.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 using txn::Ballot;
 using txn::Verdict;
@@ -29,7 +29,7 @@ void Participant::started() {
 }
 
 // Prepared, and crashed before the vote or its answer: what the row says is enough to vote.
-void Participant::recover(const BranchKey& key, const std::optional<dispatch::Command>& told_to_prepare) {
+void Participant::recover(const BranchKey& key, const std::optional<services::Command>& told_to_prepare) {
   world_.happened(Rare::vote_recovered);
   const Attempt attempt = next_attempt_++;
   Held& held = held_[attempt];
@@ -204,7 +204,7 @@ void Participant::vote_until_answered(Attempt attempt) {
                        .ballot = ballot,
                        .session = session() ? session()->session : txn::SessionNumber(),
                        .enlistment = held->enlistment};
-  if (VOW_PLANTED(rolls_back_on_repeated_votes_refusal) && held->refusing && held->votes_sent > 1)
+  if (VOW_INJECTED_BUG(rolls_back_on_repeated_votes_refusal) && held->refusing && held->votes_sent > 1)
     finish({vote.xid, vote.preparation}, false);
   this->vote(vote,
              [this, attempt](const std::optional<txn::Answer>& answer) { vote_answered(attempt, answer); });
@@ -251,8 +251,8 @@ void Participant::vote_answered(Attempt attempt, const std::optional<txn::Answer
 // What a participant might take for a reason to roll back, and must not.
 bool Participant::misread(const BranchKey& key, const std::optional<txn::Answer>& answer) {
   const bool overloaded = answer && answer->verdict == Verdict::overloaded;
-  const bool mistaken = (!answer && VOW_PLANTED(rolls_back_on_timeout)) ||
-                        (overloaded && VOW_PLANTED(rolls_back_on_overloaded));
+  const bool mistaken = (!answer && VOW_INJECTED_BUG(rolls_back_on_timeout)) ||
+                        (overloaded && VOW_INJECTED_BUG(rolls_back_on_overloaded));
   if (mistaken) finish(key, false);
   return mistaken;
 }
@@ -292,4 +292,4 @@ void Participant::end_what_is_over() {
   for (const Attempt attempt : over) drop(attempt, false);
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

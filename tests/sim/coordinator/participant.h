@@ -19,7 +19,7 @@
 #include "tests/sim/coordinator/client.h"
 #include "tests/sim/coordinator/database.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 // What an initiator asks of a participant.
 struct WorkRequest {
@@ -81,14 +81,14 @@ class Participant final : public Client {
     std::uint64_t epoch = 0;  // of the connection
     std::uint32_t votes_sent = 0;
     bool refusing = false;
-    std::optional<dispatch::Command> told_to_prepare;  // reported on when its vote is taken
+    std::optional<services::Command> told_to_prepare;  // reported on when its vote is taken
     std::vector<std::function<void(WorkReply)>> waiting;
   };
   using Attempt = std::uint64_t;
 
   void started() override;
   void crashed() override;
-  void commanded(const dispatch::Command& command) override;
+  void commanded(const services::Command& command) override;
 
   // The way of a branch up to its vote (participant.cc).
   [[nodiscard]] bool answer_from_earlier(const WorkRequest& request,
@@ -98,7 +98,7 @@ class Participant final : public Client {
   void worked(Attempt attempt);
   void enlist_until_taken(Attempt attempt);
   void prepare(Attempt attempt);
-  void recover(const BranchKey& key, const std::optional<dispatch::Command>& told_to_prepare);
+  void recover(const BranchKey& key, const std::optional<services::Command>& told_to_prepare);
   void die();
   void vote_until_answered(Attempt attempt);
   void vote_answered(Attempt attempt, const std::optional<txn::Answer>& answer);
@@ -110,14 +110,14 @@ class Participant final : public Client {
   [[nodiscard]] bool is_past(const txn::Xid& xid) const;
 
   // Phase two, and doubt (participant_phase_two.cc).
-  void carry_out(const dispatch::Command& command);
+  void carry_out(const services::Command& command);
   // Steps of sagas (participant_sagas.cc).
-  void carry_out_step(const dispatch::Command& command);
-  void do_as_transaction(const dispatch::Command& command);
-  void commit_step(const dispatch::Command& command, const txn::Xid& xid,
+  void carry_out_step(const services::Command& command);
+  void do_as_transaction(const services::Command& command);
+  void commit_step(const services::Command& command, const txn::Xid& xid,
                    const std::vector<txn::Preparation>& named);
-  void prepare_on_command(const dispatch::Command& command);
-  void tell(const dispatch::Command& command, bool done, bool elsewhere = false);
+  void prepare_on_command(const services::Command& command);
+  void tell(const services::Command& command, bool done, bool elsewhere = false);
   void doubt();
   [[nodiscard]] bool vote_once_more(const BranchKey& key);
   void ask_about(const BranchKey& key);
@@ -134,4 +134,4 @@ class Participant final : public Client {
   std::set<BranchKey> asking_;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

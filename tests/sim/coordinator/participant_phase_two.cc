@@ -5,12 +5,12 @@
 #include "tests/sim/coordinator/participant.h"
 #include "tests/sim/violation.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 using txn::Action;
 using txn::Verdict;
 
-void Participant::commanded(const dispatch::Command& command) {
+void Participant::commanded(const services::Command& command) {
   world_.trace.line("{} is to {} {}", name(), txn::name(command.action),
                     brief({command.xid, command.preparation}));
   world_.happened(manners_.policy);
@@ -30,7 +30,7 @@ void Participant::commanded(const dispatch::Command& command) {
   is_step ? carry_out_step(command) : carry_out(command);
 }
 
-void Participant::carry_out(const dispatch::Command& command) {
+void Participant::carry_out(const services::Command& command) {
   if (command.action == Action::prepare) return prepare_on_command(command);
   BranchKey key{command.xid, command.preparation};
   // An enlisted branch was not known to have prepared, and may have.
@@ -44,7 +44,7 @@ void Participant::carry_out(const dispatch::Command& command) {
   const auto done = mine([this, command] { tell(command, true); });
   const bool commits = command.action == Action::commit;
   const bool found = commits ? database_.commit(key, done) : database_.roll_back(key, done);
-  if (found && VOW_PLANTED(acknowledges_before_durable)) return tell(command, true);
+  if (found && VOW_INJECTED_BUG(acknowledges_before_durable)) return tell(command, true);
   if (found) return;
   // Whoever finds nothing of what is committed finished it before; of what is rolled back nothing need be
   // left.
@@ -52,7 +52,7 @@ void Participant::carry_out(const dispatch::Command& command) {
   tell(command, true);
 }
 
-void Participant::prepare_on_command(const dispatch::Command& command) {
+void Participant::prepare_on_command(const services::Command& command) {
   const Attempt attempt = attempt_at(command.xid, command.preparation.branch);
   if (Held* held = find(attempt); held != nullptr && held->enlistment != 0) {
     world_.happened(Rare::prepared_on_command);
@@ -67,7 +67,7 @@ void Participant::prepare_on_command(const dispatch::Command& command) {
   recover(*row, command);
 }
 
-void Participant::tell(const dispatch::Command& command, bool done, bool elsewhere) {
+void Participant::tell(const services::Command& command, bool done, bool elsewhere) {
   report({{.xid = command.xid,
            .preparation = command.preparation,
            .action = command.action,
@@ -144,4 +144,4 @@ void Participant::let_go(const BranchKey& key) {
   if (is_it) drop(attempt, held->stage == Stage::voted);
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -4,9 +4,9 @@
 
 #include "tests/sim/coordinator/participant.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
-void Participant::carry_out_step(const dispatch::Command& command) {
+void Participant::carry_out_step(const services::Command& command) {
   if (command.resource.ends_with("/transaction")) return do_as_transaction(command);
   // Whatever the attempt, it is the same row.
   const BranchKey key{command.xid, {command.preparation.branch, txn::Nonce(1)}};
@@ -14,7 +14,7 @@ void Participant::carry_out_step(const dispatch::Command& command) {
   const bool is_to_do = command.action == txn::Action::do_step;
   const auto tell_step = [this, command](bool done, bool refused) {
     return mine([this, command, done, refused] {
-      dispatch::Report report{.xid = command.xid,
+      services::Report report{.xid = command.xid,
                               .preparation = command.preparation,
                               .action = command.action,
                               .done = done,
@@ -36,14 +36,14 @@ void Participant::carry_out_step(const dispatch::Command& command) {
   database_.settle_step(key, is_to_do, tell_step(true, false));
 }
 
-void Participant::do_as_transaction(const dispatch::Command& command) {
+void Participant::do_as_transaction(const services::Command& command) {
   const bool undoes = command.action == txn::Action::undo_step;
   if (undoes && !command.step->output) {
     world_.happened(Rare::step_undone_unseen);
     return tell(command, true);
   }
   if (!undoes && !behaves_ && random_.chance(0.1)) {
-    dispatch::Report refusal;
+    services::Report refusal;
     refusal.xid = command.xid;
     refusal.preparation = command.preparation;
     refusal.action = command.action;
@@ -64,10 +64,10 @@ void Participant::do_as_transaction(const dispatch::Command& command) {
   });
 }
 
-void Participant::commit_step(const dispatch::Command& command, const txn::Xid& xid,
+void Participant::commit_step(const services::Command& command, const txn::Xid& xid,
                               const std::vector<txn::Preparation>& named) {
   const sagas::StepName name = sagas::step_named(command.preparation.branch);
-  dispatch::Commit asked{.xid = xid, .named = named};
+  services::Commit asked{.xid = xid, .named = named};
   asked.step = {{command.xid, name.nth_saga},
                 {name.step, command.action == txn::Action::undo_step},
                 "\"committed\"",
@@ -83,4 +83,4 @@ void Participant::commit_step(const dispatch::Command& command, const txn::Xid& 
   });
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

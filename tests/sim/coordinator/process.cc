@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 void Process::start() {
   if (state_ != State::down) return;
@@ -46,4 +46,4 @@ std::function<void()> Process::mine(std::function<void()> what) {
   };
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

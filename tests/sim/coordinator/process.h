@@ -18,7 +18,7 @@
 #include "tests/sim/coordinator/wire.h"
 #include "tests/sim/machine_clock.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class Process {
  public:
@@ -96,4 +96,4 @@ void Process::call(NodeId to, Time patience, std::function<void(std::function<vo
   after(patience, [end] { end(std::nullopt); });
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

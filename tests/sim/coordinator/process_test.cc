@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 namespace {
 
 class Asker final : public Process {
@@ -92,4 +92,4 @@ TEST_F(AProcess, HearsNothingThatWasMeantForItsFormerLife) {
 }
 
 }  // namespace
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -6,19 +6,19 @@
 
 #include "tests/sim/violation.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 bool CellProgram::turn(node::Node& node) {
   const bool more = coordinator_.turn();
   if (more) world_.happened(Rare::resuming_took_turns);
-  const dispatch::Leader* leading = coordinator_.leading();
+  const services::Leader* leading = coordinator_.leading();
   if (leading != nullptr) look_at(*leading, node.self());
   const bool was_off = std::exchange(clock_is_off_, leading != nullptr && leading->clock_is_off());
   if (was_off && leading == nullptr) world_.happened(Rare::clock_handed_over);
   return more;
 }
 
-void CellProgram::look_at(const dispatch::Leader& leading, NodeId node) {
+void CellProgram::look_at(const services::Leader& leading, NodeId node) {
   const std::uint64_t now = leading.clock_ms();
   if (leading.term() == led_ && now < clock_ms_) {
     throw Violation(
@@ -41,4 +41,4 @@ void CellProgram::look_at(const dispatch::Leader& leading, NodeId node) {
   if (begins && leads_) leads_(node);
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

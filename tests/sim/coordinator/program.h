@@ -9,15 +9,15 @@
 #include "tests/sim/program.h"
 #include "tests/sim/world.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class CellProgram final : public Program {
  public:
   CellProgram(World& world, const txn::DecisionOptions& decisions,
-              const dispatch::CoordinatorOptions& options, Random random)
+              const services::CoordinatorOptions& options, Random random)
       : world_(world), replica_(decisions), coordinator_(options, replica_, random) {}
 
-  [[nodiscard]] dispatch::Replica& machine() override { return replica_; }
+  [[nodiscard]] services::Replica& machine() override { return replica_; }
   void attach(node::Node& node) override { coordinator_.attach(node); }
   void wake(txn::Moment now) override { coordinator_.wake(now); }
   void tick(node::Node& /*node*/) override { coordinator_.tick(); }
@@ -26,20 +26,20 @@ class CellProgram final : public Program {
   [[nodiscard]] std::uint64_t digest() const override { return replica_.machine().digest(); }
   void check_invariants() const override { coordinator_.check_invariants(); }
 
-  [[nodiscard]] dispatch::NodeCoordinator& coordinator() { return coordinator_; }
+  [[nodiscard]] services::NodeCoordinator& coordinator() { return coordinator_; }
   // Told once in each term in which the node leads, as soon as it answers.
   void on_leading(std::function<void(NodeId)> leads) { leads_ = std::move(leads); }
 
  private:
-  void look_at(const dispatch::Leader& leading, NodeId node);
+  void look_at(const services::Leader& leading, NodeId node);
 
   World& world_;
   std::function<void(NodeId)> leads_;
-  dispatch::Replica replica_;
-  dispatch::NodeCoordinator coordinator_;
+  services::Replica replica_;
+  services::NodeCoordinator coordinator_;
   Term led_;
   std::uint64_t clock_ms_ = 0;  // in that term
   bool clock_is_off_ = false;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -6,7 +6,7 @@
 
 #include "tests/sim/violation.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 namespace {
 
 bool can_be_undone(const sagas::Step& step) { return !step.compensate.value_or("").empty(); }
@@ -119,4 +119,4 @@ void SagaChecker::check_end() const {
   }
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

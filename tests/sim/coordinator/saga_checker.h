@@ -16,7 +16,7 @@
 #include "tests/sim/coordinator/branch_key.h"
 #include "tests/sim/world.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 // A step in the place of a branch, as participants are told of it: "-0_2".
 [[nodiscard]] sagas::SagaId saga_of(const BranchKey& step);
@@ -50,4 +50,4 @@ class SagaChecker {
   std::set<std::pair<sagas::SagaId, std::size_t>> effects_;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

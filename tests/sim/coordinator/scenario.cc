@@ -7,15 +7,15 @@
 #include "tests/sim/coordinator/program.h"
 #include "tests/sim/violation.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 namespace {
 
 constexpr machine::Found identity{.cell = 7, .incarnation = 3};
 // Processes have ids beyond those of all nodes.
 constexpr NodeId first_process{1'000};
 
-Rare rare_of(dispatch::Policy policy) {
-  using dispatch::Policy;
+Rare rare_of(services::Policy policy) {
+  using services::Policy;
   switch (policy) {
     case Policy::round_robin:
       return Rare::policy_round_robin;
@@ -33,7 +33,7 @@ Rare rare_of(dispatch::Policy policy) {
   return Rare::policy_round_robin;
 }
 
-dispatch::NodeCoordinator& coordinator_of(Host& host) {
+services::NodeCoordinator& coordinator_of(Host& host) {
   return dynamic_cast<CellProgram&>(host.program()).coordinator();
 }
 
@@ -48,7 +48,7 @@ CellScenario::CellScenario(World& world)
 CellScenario::~CellScenario() = default;
 
 std::unique_ptr<Program> CellScenario::make(NodeId node, Random random) {
-  dispatch::CoordinatorOptions options = options_.coordinator;
+  services::CoordinatorOptions options = options_.coordinator;
   options.own_addresses.client = to_string(node);
   auto program = std::make_unique<CellProgram>(world_, options_.decisions, options, random);
   program->on_leading([this](NodeId leader) {
@@ -164,7 +164,7 @@ std::optional<std::string> CellScenario::what_users_miss() const {
 std::optional<std::string> CellScenario::what_leader_misses() const {
   Host* leader = cluster_->leader();
   if (leader == nullptr || !coordinator_of(*leader).is_leading()) return "nobody leads";
-  const dispatch::Leader& leading = *coordinator_of(*leader).leading();
+  const services::Leader& leading = *coordinator_of(*leader).leading();
   for (const txn::State state : {txn::State::open, txn::State::preparing, txn::State::deciding,
                                  txn::State::committing, txn::State::aborting}) {
     if (leading.transactions().open().count(state) > 0)
@@ -204,7 +204,7 @@ void CellScenario::check_end() {
   checker_.check_end();
   std::size_t still_known = 0;
   for (Host* host : cluster_->running()) {
-    dispatch::NodeCoordinator& coordinator = coordinator_of(*host);
+    services::NodeCoordinator& coordinator = coordinator_of(*host);
     coordinator.check_invariants();
     for (const txn::Xid& xid : business_.begun) {
       const txn::Answer answer = coordinator.outcome(xid, std::nullopt, txn::Asker::watcher);
@@ -217,4 +217,4 @@ void CellScenario::check_end() {
   if (still_known > 0) world_.happened(Rare::committed_by_bit);
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

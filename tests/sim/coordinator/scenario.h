@@ -7,14 +7,14 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/coordinator/lock_client.h"
 #include "tests/sim/coordinator/nemesis.h"
 #include "tests/sim/coordinator/operator.h"
 #include "tests/sim/coordinator/options.h"
-#include "tests/sim/coordinator/lock_client.h"
 #include "tests/sim/coordinator/watcher.h"
 #include "tests/sim/scenario.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class CellScenario final : public Scenario {
  public:
@@ -62,4 +62,4 @@ class CellScenario final : public Scenario {
   std::optional<std::pair<Time, Index>> idle_since_;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

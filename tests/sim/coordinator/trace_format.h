@@ -5,7 +5,7 @@
 
 #include "tests/sim/coordinator/outcome_checker.h"
 
-namespace vow::sim::cell::test {
+namespace vow::sim::coordinator::test {
 
 inline constexpr machine::Found cell{.cell = 7, .incarnation = 3};
 inline constexpr Term term{5};
@@ -35,4 +35,4 @@ inline std::string decide(const txn::Xid& xid, const std::vector<txn::Preparatio
   return machine::encode(decide);
 }
 
-}  // namespace vow::sim::cell::test
+}  // namespace vow::sim::coordinator::test

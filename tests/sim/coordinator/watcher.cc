@@ -1,6 +1,6 @@
 #include "tests/sim/coordinator/watcher.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 void Watcher::again() {
   after(around(random_, pause_), [this] {
@@ -27,4 +27,4 @@ void Watcher::ask() {
   });
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -4,7 +4,7 @@
 
 #include "tests/sim/coordinator/initiator.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class Watcher final : public Client {
  public:
@@ -21,4 +21,4 @@ class Watcher final : public Client {
   const Business& business_;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 void Wire::carry(NodeId from, NodeId to, const std::function<void()>& arrive) {
   const bool at_once = std::exchange(hurries_, false);
@@ -33,4 +33,4 @@ void Wire::carry_once(NodeId from, NodeId to, const std::function<void()>& arriv
   });
 }
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -8,7 +8,7 @@
 #include "tests/sim/network.h"
 #include "tests/sim/world.h"
 
-namespace vow::sim::cell {
+namespace vow::sim::coordinator {
 
 class Wire {
  public:
@@ -36,4 +36,4 @@ class Wire {
   bool hurries_ = false;
 };
 
-}  // namespace vow::sim::cell
+}  // namespace vow::sim::coordinator

@@ -295,7 +295,7 @@ class World {
     const auto* const decided = std::get_if<StepDecided>(&record);
     if (decided != nullptr && !is_first(*decided)) return;
     const Sagas::Effect effect = sagas_.apply(record, term_);
-    if (decided != nullptr && (effect.changed || VOW_PLANTED(commits_a_step_twice)))
+    if (decided != nullptr && (effect.changed || VOW_INJECTED_BUG(commits_a_step_twice)))
       committed_.emplace(decided->by, *decided);
     if (const auto program = programs_.find(effect.saga); program != programs_.end()) {
       const Saga* const saga = sagas_.find(effect.saga);
@@ -345,10 +345,10 @@ TEST(RandomSagas, KeepWhatIsPromised) {
 class PlantedInSagas : public ::testing::TestWithParam<const char*> {};
 
 TEST_P(PlantedInSagas, IsNoticed) {
-  plant::active = GetParam();
+  bugs::active = GetParam();
   std::string found;
   for (std::uint64_t seed = 1; seed <= 1'500 && found.empty(); ++seed) found = violation_of(seed);
-  plant::active = nullptr;
+  bugs::active = nullptr;
   EXPECT_NE(found, "");
 }
 

@@ -10,8 +10,8 @@ namespace {
 
 class PlantedBug {
  public:
-  explicit PlantedBug(const char* name) { plant::active = name; }
-  ~PlantedBug() { plant::active = nullptr; }
+  explicit PlantedBug(const char* name) { bugs::active = name; }
+  ~PlantedBug() { bugs::active = nullptr; }
 };
 
 std::optional<std::string> violation_in(const CrashScenario& scenario) {

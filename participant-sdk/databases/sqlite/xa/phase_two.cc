@@ -7,10 +7,10 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "participant-sdk/support/scope_exit.h"
 #include "participant-sdk/databases/sqlite/errors.h"
-#include "participant-sdk/databases/sqlite/xa/row_images.h"
 #include "participant-sdk/databases/sqlite/xa/foreign_keys.h"
+#include "participant-sdk/databases/sqlite/xa/row_images.h"
+#include "participant-sdk/support/scope_exit.h"
 
 namespace vow::sqlite {
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "participant-sdk/databases/sqlite/database.h"
 #include "participant-sdk/databases/sqlite/branch_table.h"
+#include "participant-sdk/databases/sqlite/database.h"
 
 #include "vow/branch.h"
 

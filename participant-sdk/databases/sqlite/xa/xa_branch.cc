@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "participant-sdk/databases/sqlite/xa/phase_two.h"
 #include "participant-sdk/databases/sqlite/errors.h"
 #include "participant-sdk/databases/sqlite/xa/guard_triggers.h"
+#include "participant-sdk/databases/sqlite/xa/phase_two.h"
 #include "participant-sdk/databases/sqlite/xa/row_images.h"
 
 namespace vow::sqlite {

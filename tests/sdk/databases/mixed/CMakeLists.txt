@@ -5,13 +5,13 @@ endforeach()
 
 vow_test(sdk_mixed
   SOURCES mixed_test.cc
-  DEPENDS sdk_postgres sdk_mysql sdk_sqlite cell_in_process postgres_server mysql_server
+  DEPENDS sdk_postgres sdk_mysql sdk_sqlite in_process_cluster postgres_server mysql_server
   LABELS slow)
 vow_test_runs(sdk_mixed_test VOW_BUYER buyer)
 vow_test_runs(sdk_mixed_test VOW_TRAVELLER traveller)
 
 vow_test(sdk_mixed_actions
   SOURCES actions_test.cc
-  DEPENDS sdk_postgres sdk_mysql sdk_sqlite cell_in_process postgres_server mysql_server
+  DEPENDS sdk_postgres sdk_mysql sdk_sqlite in_process_cluster postgres_server mysql_server
   LABELS slow)
 vow_test_runs(sdk_mixed_actions_test VOW_RESERVER reserver)

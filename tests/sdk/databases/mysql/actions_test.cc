@@ -1,6 +1,6 @@
 // Actions whose records MariaDB keeps.
-#include "tests/sdk/tcc/contract.h"
 #include "tests/sdk/databases/mysql/fixture.h"
+#include "tests/sdk/tcc/contract.h"
 
 namespace vow::mysql {
 namespace {

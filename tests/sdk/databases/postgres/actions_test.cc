@@ -1,6 +1,6 @@
 // Actions whose records PostgreSQL keeps.
-#include "tests/sdk/tcc/contract.h"
 #include "tests/sdk/databases/postgres/fixture.h"
+#include "tests/sdk/tcc/contract.h"
 
 namespace vow::postgres {
 namespace {

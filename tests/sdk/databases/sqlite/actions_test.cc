@@ -1,7 +1,7 @@
 // Actions whose records SQLite keeps.
 #include "participant-sdk/databases/sqlite/barrier_store.h"
-#include "tests/sdk/tcc/contract.h"
 #include "tests/sdk/databases/sqlite/databases.h"
+#include "tests/sdk/tcc/contract.h"
 
 namespace vow::sqlite {
 namespace {

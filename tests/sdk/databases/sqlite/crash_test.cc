@@ -9,8 +9,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/databases/sqlite/barrier_store.h"
+#include "participant-sdk/tcc/actions.h"
 #include "tests/sdk/databases/sqlite/databases.h"
 #include "tests/sdk/databases/sqlite/deadly_vfs.h"
 

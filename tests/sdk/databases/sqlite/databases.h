@@ -8,9 +8,9 @@
 #include <gtest/gtest.h>
 
 #include "coordinator/common/types/xid.h"
+#include "participant-sdk/databases/sqlite/barrier_store.h"
 #include "participant-sdk/databases/sqlite/xa/encoding.h"
 #include "participant-sdk/databases/sqlite/xa/phase_two.h"
-#include "participant-sdk/databases/sqlite/barrier_store.h"
 #include "participant-sdk/databases/sqlite/xa/xa_branch.h"
 #include "tests/support/temporary_directory.h"
 

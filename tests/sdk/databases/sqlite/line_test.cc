@@ -1,6 +1,4 @@
 // Who gets the one connection, and when.
-#include "participant-sdk/databases/sqlite/connection_queue.h"
-
 #include <atomic>
 #include <chrono>
 #include <memory>
@@ -9,6 +7,8 @@
 #include <vector>
 
 #include <gtest/gtest.h>
+
+#include "participant-sdk/databases/sqlite/connection_queue.h"
 
 namespace vow::sqlite {
 namespace {

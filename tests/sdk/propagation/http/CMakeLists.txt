@@ -1,6 +1,6 @@
 vow_test(sdk_poco
   SOURCES poco_test.cc serve_test.cc
-  DEPENDS sdk_poco cell_in_process
+  DEPENDS sdk_poco in_process_cluster
   LABELS asan
   SHARDS 2)
 
@@ -9,7 +9,7 @@ vow_test_program(payments_process SOURCES payments_process.cc DEPENDS sdk_poco s
 
 vow_test(sdk_charge_once
   SOURCES charge_once_test.cc
-  DEPENDS sdk_poco sdk_postgres sdk_mysql sdk_sqlite cell_in_process postgres_server mysql_server
+  DEPENDS sdk_poco sdk_postgres sdk_mysql sdk_sqlite in_process_cluster postgres_server mysql_server
   LABELS slow
   SHARDS 3)
 vow_test_runs(sdk_charge_once_test VOW_PAYMENTS payments_process)

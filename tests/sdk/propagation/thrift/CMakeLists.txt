@@ -14,5 +14,5 @@ target_compile_options(vow_test_payments PRIVATE -w)
 
 vow_test(sdk_thrift
   SOURCES thrift_test.cc
-  DEPENDS sdk_thrift test_payments sdk_poco cell_in_process
+  DEPENDS sdk_thrift test_payments sdk_poco in_process_cluster
   LABELS asan)
