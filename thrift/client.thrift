@@ -689,6 +689,8 @@ struct Member {
   6: optional i64 matched,
   /** Whether it was heard from lately; only the leader knows. */
   7: optional bool active,
+  /** The name from its configuration (node.name). */
+  8: string name = "" (max = "128"),
 }
 
 struct Cluster {
