@@ -29,6 +29,7 @@ packages_of() { # VERB
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;
     lint) echo "${build[@]}" clang-14 clang-format-14 clang-tidy-14 shellcheck ;;
     format) echo clang-format-14 ;;
+    docs) echo doxygen ;;
     *) die "tools/dev/packages.sh does not know what '$1' needs" ;;
   esac
 }

@@ -1,4 +1,5 @@
-// Marks what the shared library exports: the public interface, and nothing of what it is made with.
+/// @file
+/// Marks what the shared library exports: the public interface, and nothing of what it is made with.
 #pragma once
 
 #if defined(__GNUC__)

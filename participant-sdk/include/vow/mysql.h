@@ -1,19 +1,22 @@
-// MariaDB and MySQL as participants (XA): work in them commits with the rest of the transaction, or not at
-// all.
-//
-//   vow::mysql::resource payments{client, "payments-db",
-//                                 vow::mysql::connect_to({.user = "shop", .password = secret,
-//                                                         .database = "shop"})};
-//   client.run("pay", [&](vow::tx& tx) {
-//     MYSQL* db = payments.enlist(tx);
-//     vow::mysql::run(db, "UPDATE accounts SET ..."); // or with mysql_query() and its like
-//   });
-//
-// The server refuses changes of tables, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and their like in a branch. Tables of
-// engines other than InnoDB take no part: what is written to them stays. `vow doctor` reports them.
-//
-// The steps of an action run in local transactions of their own. All work runs in READ COMMITTED, unless the options say
-// otherwise.
+/// @file
+/// MariaDB and MySQL as participants (XA): work in them commits with the rest of the transaction, or not at
+/// all.
+///
+/// @code
+/// vow::mysql::resource payments{client, "payments-db",
+///                               vow::mysql::connect_to({.user = "shop", .password = secret,
+///                                                       .database = "shop"})};
+/// client.run("pay", [&](vow::tx& tx) {
+///   MYSQL* db = payments.enlist(tx);
+///   vow::mysql::run(db, "UPDATE accounts SET ..."); // or with mysql_query() and its like
+/// });
+/// @endcode
+///
+/// The server refuses changes of tables, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and their like in a branch. Tables of
+/// engines other than InnoDB take no part: what is written to them stays. `vow doctor` reports them.
+///
+/// The steps of an action run in local transactions of their own. All work runs in READ COMMITTED, unless the options say
+/// otherwise.
 #pragma once
 
 #include <chrono>
@@ -34,16 +37,16 @@
 
 namespace vow::mysql {
 
-// An open connection, for Vow.
+/// An open connection, for Vow.
 class handle {
  public:
-  // Vow closes it.
+  /// Vow closes it.
   handle(MYSQL* own) : is_(own, [](MYSQL* one) { ::mysql_close(one); }) {}
-  // From a pool of the program's own (options::keep_connections), to which the deleter returns it. Vow breaks off a
-  // connection that is in no state to be used again, so that pool has to look, by mysql_ping() for instance.
+  /// From a pool of the program's own (options::keep_connections), to which the deleter returns it. Vow breaks off a
+  /// connection that is in no state to be used again, so that pool has to look, by mysql_ping() for instance.
   handle(std::shared_ptr<MYSQL> lent) : is_(std::move(lent)), is_lent_(true) {}
 
-  // False: it was made of a null pointer.
+  /// False: it was made of a null pointer.
   [[nodiscard]] bool is_open() const { return is_ != nullptr; }
 
  private:
@@ -52,9 +55,10 @@ class handle {
   bool is_lent_ = false;
 };
 
-// A connection of the client library, as the SDK uses it.
+/// A connection of the client library, as the SDK uses it.
 class connection final : public sql::connection {
  public:
+  /// Wraps the connection and disables automatic reconnection on it.
   explicit connection(handle on) : on_(std::move(on)), handle_(on_.is_.get()) {
     ::mysql_get_option(handle_, MYSQL_OPT_RECONNECT, &reconnects_);
     const char off = 0;
@@ -69,11 +73,12 @@ class connection final : public sql::connection {
     (void)::shutdown(handle_->net.fd, SHUT_RDWR);
 #endif
   }
+  /// Returns the driver's connection.
   [[nodiscard]] MYSQL* get() const { return handle_; }
 
   sql::answer run(const std::string& sql) override { return answer_to(handle_, sql); }
   void* begin_work() override { return handle_; }
-  // The program's work may have thrown anything, so the server's last error on the connection tells.
+  /// The program's work may have thrown anything, so the server's last error on the connection tells.
   [[nodiscard]] sql::problem problem_of(const std::exception&) const override { return problem_on(handle_); }
   [[nodiscard]] std::int64_t number() const override {
     return static_cast<std::int64_t>(::mysql_thread_id(handle_));
@@ -88,7 +93,7 @@ class connection final : public sql::connection {
     return ::mysql_field_count(handle_) == 0 && changed != 0 && changed != ~std::uint64_t{0};
   }
 
-  // Runs a statement on any connection. Throws sql::failure.
+  /// Runs a statement on any connection. Throws sql::failure.
   [[nodiscard]] static sql::answer answer_to(MYSQL* on, const std::string& sql) {
     if (::mysql_real_query(on, sql.data(), static_cast<unsigned long>(sql.size())) != 0)
       throw sql::failure(problem_on(on));
@@ -106,7 +111,7 @@ class connection final : public sql::connection {
     }
     return all;
   }
-  // The last error on a connection.
+  /// The last error on a connection.
   [[nodiscard]] static sql::problem problem_on(MYSQL* on) {
     return {::mysql_sqlstate(on), ::mysql_errno(on), ::mysql_error(on)};
   }
@@ -117,24 +122,24 @@ class connection final : public sql::connection {
   char reconnects_ = 0;  // as the program wanted it
 };
 
-// For programs that need no other settings.
+/// For programs that need no other settings.
 struct parameters {
   std::string host = "127.0.0.1";
   std::uint16_t port = 3306;
-  std::string socket;  // a path, instead of host and port
+  std::string socket;  ///< a path, instead of host and port
   std::string user;
   std::string password;
   std::string database;
   std::chrono::seconds connect_timeout{5};
-  // How long any statement may take, XA COMMIT too. After that the connection is given up.
+  /// How long any statement may take, XA COMMIT too. After that the connection is given up.
   std::chrono::seconds statement_timeout{60};
 };
 
-// Returns an open connection. Throws if it cannot connect. Called on several threads. What it has set in the session holds
-// in every branch: time zone, SQL mode, character set, and the checks of keys.
+/// Returns an open connection. Throws if it cannot connect. Called on several threads. What it has set in the session holds
+/// in every branch: time zone, SQL mode, character set, and the checks of keys.
 using connector = std::function<handle()>;
 
-// Connects by these parameters.
+/// Connects by these parameters.
 [[nodiscard]] inline std::function<MYSQL*()> connect_to(parameters where) {
   return [where = std::move(where)] {
     std::unique_ptr<MYSQL, void (*)(MYSQL*)> handle(::mysql_init(nullptr), ::mysql_close);
@@ -159,7 +164,7 @@ using connector = std::function<handle()>;
   };
 }
 
-// The same function, as the SDK takes it.
+/// The same function, as the SDK takes it.
 [[nodiscard]] inline sql::connect_function connections(connector connect) {
   static const int ready = ::mysql_library_init(0, nullptr, nullptr);  // once, before threads use it
   (void)ready;
@@ -169,17 +174,17 @@ using connector = std::function<handle()>;
   };
 }
 
-// Thread-safe; the connections it hands out are not. Do not close them.
+/// Thread-safe; the connections it hands out are not. Do not close them.
 class resource final : public resource_of<MYSQL*> {
  public:
-  // Throws if the database cannot be reached, or cannot be used as it is set up: `vow doctor` says more.
+  /// Throws if the database cannot be reached, or cannot be used as it is set up: `vow doctor` says more.
   resource(client& of, std::string name, connector connect, options with = {})
       : resource_of(of, std::move(name), open(connections(std::move(connect)), std::move(with))) {}
 };
 
-using rows = std::vector<std::vector<std::string>>;  // NULL is empty
+using rows = std::vector<std::vector<std::string>>;  ///< NULL is empty
 
-// Runs a statement and returns all its rows at once. Throws a vow::error.
+/// Runs a statement and returns all its rows at once. Throws a vow::error.
 inline rows run(MYSQL* on, const std::string& sql) {
   rows all;
   try {

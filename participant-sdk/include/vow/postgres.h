@@ -1,17 +1,20 @@
-// PostgreSQL as a participant: work in it is prepared by the database itself.
-//
-//   vow::postgres::resource orders{client, "orders-db",
-//                                  [] { return std::make_unique<pqxx::connection>(dsn); }};
-//   client.run("place-order", [&](vow::tx& tx) {
-//     pqxx::dbtransaction& db = orders.enlist(tx);
-//     db.exec_params("insert into orders values ($1, $2)", id, amount);
-//   });
-//
-// The server needs max_prepared_transactions, at least as large as max_connections.
-//
-// Work in a branch may not end the database transaction, nor use temporary tables, NOTIFY, LISTEN or cursors
-// WITH HOLD. What cannot be prepared so is rolled back, and the error says why. Work that writes and locks
-// nothing is rolled back at once, and a NOTIFY in it is lost. Advisory locks of the session end with the branch.
+/// @file
+/// PostgreSQL as a participant: work in it is prepared by the database itself.
+///
+/// @code
+/// vow::postgres::resource orders{client, "orders-db",
+///                                [] { return std::make_unique<pqxx::connection>(dsn); }};
+/// client.run("place-order", [&](vow::tx& tx) {
+///   pqxx::dbtransaction& db = orders.enlist(tx);
+///   db.exec_params("insert into orders values ($1, $2)", id, amount);
+/// });
+/// @endcode
+///
+/// The server needs max_prepared_transactions, at least as large as max_connections.
+///
+/// Work in a branch may not end the database transaction, nor use temporary tables, NOTIFY, LISTEN or cursors
+/// WITH HOLD. What cannot be prepared so is rolled back, and the error says why. Work that writes and locks
+/// nothing is rolled back at once, and a NOTIFY in it is lost. Advisory locks of the session end with the branch.
 #pragma once
 
 #include <cstdint>
@@ -30,19 +33,21 @@
 
 namespace vow::postgres {
 
-// Opens a connection. Called on any thread, also on several at once. What it has set in the session holds in every branch.
-// It may also take the connection from a pool of the program's own (options::keep_connections), to which the pointer's
-// deleter returns it. Vow closes a connection that is in no state to be used again, so that pool has to look.
+/// Opens a connection. Called on any thread, also on several at once. What it has set in the session holds in every branch.
+/// It may also take the connection from a pool of the program's own (options::keep_connections), to which the pointer's
+/// deleter returns it. Vow closes a connection that is in no state to be used again, so that pool has to look.
 using connect_function = std::function<std::shared_ptr<pqxx::connection>()>;
 
-// A branch's work, which Vow begins and ends. Functions take it that take any transaction, and so do subtransactions
-// and large objects.
+/// A branch's work, which Vow begins and ends. Functions take it that take any transaction, and so do subtransactions
+/// and large objects.
 class work final : public pqxx::dbtransaction {
  public:
 #if PQXX_VERSION_MAJOR < 7
+  /// Attaches to the connection on which the branch runs.
   explicit work(pqxx::connection& on) : namedclass("vow::postgres::work"), dbtransaction(on) { Begin(); }
   ~work() override { End(); }
 #else
+  /// Attaches to the connection on which the branch runs.
   explicit work(pqxx::connection& on) : dbtransaction(on) { register_transaction(); }
   ~work() override { close(); }
 #endif
@@ -58,9 +63,10 @@ class work final : public pqxx::dbtransaction {
   void do_abort() override {}
 };
 
-// A connection of libpqxx, version 6.4 or later, as the SDK uses it.
+/// A connection of libpqxx, version 6.4 or later, as the SDK uses it.
 class connection final : public sql::connection {
  public:
+  /// Wraps the connection and disables automatic reconnection on it.
   explicit connection(std::shared_ptr<pqxx::connection> on) : on_(std::move(on)) { may_reconnect(false); }
   ~connection() override {
     work_.reset();
@@ -136,7 +142,7 @@ class connection final : public sql::connection {
   std::optional<work> work_;
 };
 
-// The same function, as the SDK takes it.
+/// The same function, as the SDK takes it.
 [[nodiscard]] inline sql::connect_function connections(connect_function connect) {
   return [connect = std::move(connect)] {
     auto on = connect();
@@ -145,10 +151,10 @@ class connection final : public sql::connection {
   };
 }
 
-// Thread-safe; what enlist() returns belongs to the thread that works in the transaction.
+/// Thread-safe; what enlist() returns belongs to the thread that works in the transaction.
 class resource final : public resource_of<pqxx::dbtransaction&> {
  public:
-  // Throws if the database cannot keep branches prepared: `vow doctor` says more.
+  /// Throws if the database cannot keep branches prepared: `vow doctor` says more.
   resource(client& of, std::string name, connect_function connect, options how = {})
       : resource_of(of, std::move(name), open(connections(std::move(connect)), std::move(how))) {}
 };

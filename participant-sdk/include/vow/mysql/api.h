@@ -1,5 +1,6 @@
-// The C API of MariaDB or of MySQL, whichever the build points at. If its header is not in a usual place,
-// define VOW_MYSQL_API as the header to include.
+/// @file
+/// The C API of MariaDB or of MySQL, whichever the build points at. If its header is not in a usual place,
+/// define VOW_MYSQL_API as the header to include.
 #pragma once
 
 #if defined(VOW_MYSQL_API)

@@ -1,7 +1,10 @@
-// What a service answers when it did not do its work, as a body of type application/problem+json (RFC 9457):
-//
-//   {"status": 409, "title": "Conflict", "detail": "...", "code": "VOW-5213", "hint": "...", "retryable":
-//   true}
+/// @file
+/// What a service answers when it did not do its work, as a body of type application/problem+json (RFC 9457):
+///
+/// @verbatim
+/// {"status": 409, "title": "Conflict", "detail": "...", "code": "VOW-5213", "hint": "...", "retryable":
+/// true}
+/// @endverbatim
 #pragma once
 
 #include <sstream>
@@ -20,6 +23,7 @@ using Poco::Net::HTTPResponse;
 
 inline constexpr const char* problem_type = "application/problem+json";
 
+/// Encodes an error as an `application/problem+json` body.
 [[nodiscard]] inline std::string encode_problem(HTTPResponse::HTTPStatus status,
                                                 const service::statement& said) {
   Poco::JSON::Object problem(Poco::JSON_PRESERVE_KEY_ORDER);
@@ -34,14 +38,14 @@ inline constexpr const char* problem_type = "application/problem+json";
   return text.str();
 }
 
-// Whether a new transaction may succeed, judged by the status, if the service does not say it.
+/// Whether a new transaction may succeed, judged by the status, if the service does not say it.
 [[nodiscard]] inline bool is_retryable(HTTPResponse::HTTPStatus status) {
   return status == HTTPResponse::HTTP_CONFLICT || status == HTTPResponse::HTTP_TOO_MANY_REQUESTS ||
          status == HTTPResponse::HTTP_BAD_GATEWAY || status == HTTPResponse::HTTP_SERVICE_UNAVAILABLE ||
          status == HTTPResponse::HTTP_GATEWAY_TIMEOUT;
 }
 
-// Reads as much as the answer says. The service need not be one that uses Vow.
+/// Reads as much as the answer says. The service need not be one that uses Vow.
 [[nodiscard]] inline service::statement statement_in(const HTTPResponse& head, const std::string& body) {
   service::statement said;
   said.why = std::to_string(static_cast<int>(head.getStatus())) + " " + head.getReason();

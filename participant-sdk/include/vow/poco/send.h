@@ -1,4 +1,5 @@
-// A request to another service, within a transaction.
+/// @file
+/// A request to another service, within a transaction.
 #pragma once
 
 #include <algorithm>
@@ -27,17 +28,20 @@ namespace vow::poco {
 using Poco::Net::HTTPClientSession;
 using Poco::Net::HTTPRequest;
 
-// What a service answered.
+/// What a service answered.
 struct answer {
   HTTPResponse response;
   std::string body;
 };
 
-// The service answered that it did not do its part.
+/// The service answered that it did not do its part.
 class bad_status : public rolled_back {
  public:
+  /// Constructs the error from the service's response.
   bad_status(facts about, answer got) : rolled_back(std::move(about)), got_(std::move(got)) {}
+  /// Returns the HTTP status of the response.
   [[nodiscard]] HTTPResponse::HTTPStatus status() const { return got_.response.getStatus(); }
+  /// Returns the whole response.
   [[nodiscard]] const answer& got() const { return got_; }
 
  private:
@@ -109,16 +113,16 @@ inline answer send_until_answered(service::sendings& sendings, HTTPClientSession
 
 }  // namespace detail
 
-// Sends `request` with `body` as a part of the transaction and returns the answer, once the service has done
-// its part. Headers of the request, such as traceparent, are sent too; `request` itself stays as it is.
-//
-// If the connection fails or the session's timeout passes before the answer is complete, the same call is
-// sent again as often as `how` says, but not past the transaction's deadline. That is why the body is a
-// string. Give the session a timeout of a few seconds, so that there is time to send again.
-//
-// Throws bad_status if the status is not 200 to 299, and rolled_back if there is no answer; run() tries again
-// if the error is retryable. Redirections are not followed. If an answer has no Content-Length and its
-// connection ends early, it looks complete; the transaction is safe all the same.
+/// Sends `request` with `body` as a part of the transaction and returns the answer, once the service has done
+/// its part. Headers of the request, such as traceparent, are sent too; `request` itself stays as it is.
+///
+/// If the connection fails or the session's timeout passes before the answer is complete, the same call is
+/// sent again as often as `how` says, but not past the transaction's deadline. That is why the body is a
+/// string. Give the session a timeout of a few seconds, so that there is time to send again.
+///
+/// Throws bad_status if the status is not 200 to 299, and rolled_back if there is no answer; run() tries again
+/// if the error is retryable. Redirections are not followed. If an answer has no Content-Length and its
+/// connection ends early, it looks complete; the transaction is safe all the same.
 inline answer send(tx& in, HTTPClientSession& to, HTTPRequest request, const std::string& body = {},
                    const retry& how = service::sent_thrice) {
   vow::call call = in.call();

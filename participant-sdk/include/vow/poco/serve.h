@@ -1,4 +1,5 @@
-// Serves a request of a caller's transaction, in a POCO handler.
+/// @file
+/// Serves a request of a caller's transaction, in a POCO handler.
 #pragma once
 
 #include <istream>
@@ -18,21 +19,25 @@
 
 namespace vow::poco {
 
-// The function that does the work throws this to roll the work back and to answer with this status.
+/// The function that does the work throws this to roll the work back and to answer with this status.
 class refusal : public std::runtime_error {
  public:
+  /// Constructs the exception with the HTTP status and the message of the response.
   refusal(HTTPResponse::HTTPStatus status, const std::string& why)
       : std::runtime_error(why), status_(status) {}
+  /// Returns the HTTP status of the response.
   [[nodiscard]] HTTPResponse::HTTPStatus status() const { return status_; }
 
  private:
   HTTPResponse::HTTPStatus status_;
 };
 
-//   400  the request has no vow-context that can be read
-//   409  rolled back, or over; with "retryable": true if a new transaction may end better
-//   500  the service has to be corrected
-//   503  no coordinator answers, or not in time to know whether the vote counts
+/// @verbatim
+/// 400  the request has no vow-context that can be read
+/// 409  rolled back, or over; with "retryable": true if a new transaction may end better
+/// 500  the service has to be corrected
+/// 503  no coordinator answers, or not in time to know whether the vote counts
+/// @endverbatim
 [[nodiscard]] inline HTTPResponse::HTTPStatus status_of(const error& why) {
   if (why.code() == "VOW-5008") return HTTPResponse::HTTP_BAD_REQUEST;
   const bool is_unavailable = dynamic_cast<const unavailable*>(&why) != nullptr;
@@ -63,13 +68,13 @@ inline void send_problem(Poco::Net::HTTPServerResponse& response, HTTPResponse::
 
 }  // namespace detail
 
-// Runs `work` as a part of the caller's transaction (client::serve()) and answers with the string that it
-// returns, if it returns one. Set the status and the headers of `response` before the call: if the request is
-// repeated, `work` does not run again, and the answer is the same.
-//
-// If `work` throws an error of Vow's or a refusal, the answer says so in a body of application/problem+json.
-// Any other exception is answered with 500, without the exception's text, and passed on to POCO's
-// ErrorHandler.
+/// Runs `work` as a part of the caller's transaction (client::serve()) and answers with the string that it
+/// returns, if it returns one. Set the status and the headers of `response` before the call: if the request is
+/// repeated, `work` does not run again, and the answer is the same.
+///
+/// If `work` throws an error of Vow's or a refusal, the answer says so in a body of application/problem+json.
+/// Any other exception is answered with 500, without the exception's text, and passed on to POCO's
+/// ErrorHandler.
 template <class Work>
 void serve(client& by, std::string_view name, Poco::Net::HTTPServerRequest& request,
            Poco::Net::HTTPServerResponse& response, Work&& work, const run_options& options = run_options{}) {

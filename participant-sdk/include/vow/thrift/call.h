@@ -1,4 +1,5 @@
-// A call of another service's method, within a transaction.
+/// @file
+/// A call of another service's method, within a transaction.
 #pragma once
 
 #include <algorithm>
@@ -23,21 +24,21 @@
 
 namespace vow::thrift {
 
-// How a call is sent.
+/// How a call is sent.
 struct call_options {
-  // How long one attempt may wait for bytes, if the client's transport is a TSocket, or a buffered or framed
-  // one on it. No attempt waits past the transaction's deadline.
+  /// How long one attempt may wait for bytes, if the client's transport is a TSocket, or a buffered or framed
+  /// one on it. No attempt waits past the transaction's deadline.
   std::chrono::milliseconds timeout{5'000};
   vow::retry sendings = service::sent_thrice;
 };
 
-// For methods whose parameters call() does not support: the context of a tx::call(), for the request.
+/// For methods whose parameters call() does not support: the context of a tx::call(), for the request.
 [[nodiscard]] inline Context context_of(const vow::call& of) {
   Context context;
   context.context = of.headers().at(std::string(context_header));
   return context;
 }
-// Likewise: takes the answer of such a method.
+/// Likewise: takes the answer of such a method.
 inline void answered(vow::call& one, const Branches& with) {
   one.answered({{std::string(branches_header), with.branches}});
 }
@@ -105,14 +106,14 @@ void call_until_answered(service::sendings& sendings, Stub& stub, Method method,
 
 }  // namespace detail
 
-// Calls `method` of a client that Thrift has generated, as a part of the transaction, and returns the answer
-// once the service has done its part. The client's transport need not be open.
-//
-// If the connection fails or times out before the answer is there, it is opened anew and the same call is
-// sent again, as often as `how` says, but not past the transaction's deadline.
-//
-// Throws rolled_back if the service did not do its part or did not answer; run() tries again if the error is
-// retryable. Other exceptions that the method declares, beside vow.NotDone, are passed on.
+/// Calls `method` of a client that Thrift has generated, as a part of the transaction, and returns the answer
+/// once the service has done its part. The client's transport need not be open.
+///
+/// If the connection fails or times out before the answer is there, it is opened anew and the same call is
+/// sent again, as often as `how` says, but not past the transaction's deadline.
+///
+/// Throws rolled_back if the service did not do its part or did not answer; run() tries again if the error is
+/// retryable. Other exceptions that the method declares, beside vow.NotDone, are passed on.
 template <class Stub, class Owner, class Answer, class Request>
 Answer call(tx& in, Stub& stub, void (Owner::*method)(Answer&, const Request&), Request request,
             const call_options& how = {}) {

@@ -1,4 +1,5 @@
-// A method that is called within a caller's transaction.
+/// @file
+/// A method that is called within a caller's transaction.
 #pragma once
 
 #include <cstdint>
@@ -42,10 +43,10 @@ void read(const std::string& bytes, Struct& into) {
 
 }  // namespace detail
 
-// Runs `work`, which fills in `answer`, as a part of the caller's transaction (client::serve()). If the
-// request is repeated, `work` does not run again, and the answer is the same.
-//
-// If `work` throws an error of Vow's, the caller gets a vow.NotDone. Any other exception is passed on.
+/// Runs `work`, which fills in `answer`, as a part of the caller's transaction (client::serve()). If the
+/// request is repeated, `work` does not run again, and the answer is the same.
+///
+/// If `work` throws an error of Vow's, the caller gets a vow.NotDone. Any other exception is passed on.
 template <class Request, class Answer, class Work>
 void serve(client& by, std::string_view name, const Request& request, Answer& answer, Work&& work,
            const run_options& options = run_options{}) {
