@@ -22,18 +22,18 @@ namespace vow::explore {
 namespace {
 
 constexpr const char* usage =
-    "vow_explore [--quick] [--jobs N] [--plant BUG] [--list-plants] [--json FILE]\n"
+    "vow_explore [--quick] [--jobs N] [--inject BUG] [--list-bugs] [--json FILE]\n"
     "Takes the transactions' code through all schedules of a small world, and says whether any breaks a "
     "law.\n"
     "  --quick        the small scopes alone, some seconds\n"
     "  --jobs N       scopes explored at once (2)\n"
-    "  --plant BUG    switches a planted mistake on and prints a shortest way to it\n"
-    "  --list-plants  names them\n"
+    "  --inject BUG   inject a bug and print a shortest schedule that exposes it\n"
+    "  --list-bugs    list the bugs that can be injected\n"
     "  --json FILE    writes the last line there too\n";
 
 struct Arguments {
   bool help = false;
-  bool list_plants = false;
+  bool list_bugs = false;
   bool quick = false;
   std::size_t jobs = 2;
   std::string plant;
@@ -56,9 +56,9 @@ Arguments parse(int argc, char** argv) {
       arguments.help = true;
     } else if (flag == "--quick") {
       arguments.quick = true;
-    } else if (flag == "--list-plants") {
-      arguments.list_plants = true;
-    } else if (flag == "--plant") {
+    } else if (flag == "--list-bugs") {
+      arguments.list_bugs = true;
+    } else if (flag == "--inject") {
       arguments.plant = value();
     } else if (flag == "--json") {
       arguments.json = value();
@@ -138,14 +138,14 @@ bool plant_bug(const std::string& name) {
     bugs::active = one.name;
     return true;
   }
-  fmt::print(stderr, "vow_explore: there is no planted bug '{}': see --list-plants\n", name);
+  fmt::print(stderr, "vow_explore: unknown bug '{}': see --list-bugs\n", name);
   return false;
 }
 
 int run(const Arguments& arguments) {
   if (!arguments.mistake.empty()) return fmt::print(stderr, "vow_explore: {}\n", arguments.mistake), 2;
   if (arguments.help) return fmt::print("{}", usage), 0;
-  if (arguments.list_plants) {
+  if (arguments.list_bugs) {
     for (const Plant& one : plants()) fmt::print("{:36} {}\n", one.name, one.words);
     return 0;
   }

@@ -44,7 +44,7 @@ bool take(std::string_view option, std::string_view value, Arguments& arguments)
   }
   if (option == "--json")
     arguments.json = value;
-  else if (option == "--plant")
+  else if (option == "--inject")
     arguments.plant = value;
   else
     return false;
@@ -65,14 +65,14 @@ const char* const usage =
     "  --nodes-max N     no more nodes than this at the beginning\n"
     "  --store KIND      memory or sqlite; otherwise drawn\n"
     "  --world KIND      registers or cell; otherwise drawn\n"
-    "  --plant NAME      switch on a planted bug, find a seed that catches it, and show its shortest trace\n"
+    "  --inject BUG      inject a bug, find a seed that catches it, and show its shortest trace\n"
     "  --rare            say how often everything happened that must happen sometimes\n"
-    "  --no-shrink       with --plant: only find a seed\n"
-    "  --list-plants     the planted bugs\n"
+    "  --no-shrink       with --inject: only find a seed\n"
+    "  --list-bugs       list the bugs that can be injected\n"
     "\n"
     "The last line on stdout is one JSON object. The exit status is 0 only if no seed failed, and nothing "
     "that must\n"
-    "happen sometimes was missing from 200 seeds or more; with --plant, only if the bug was caught.\n";
+    "happen sometimes was missing from 200 seeds or more; with --inject, only if the bug was caught.\n";
 
 Result<Arguments, std::string> parse(int argc, const char* const* argv) {
   Arguments arguments;
@@ -81,8 +81,8 @@ Result<Arguments, std::string> parse(int argc, const char* const* argv) {
     std::string_view option = argv[i];
     if (option == "--help")
       arguments.help = true;
-    else if (option == "--list-plants")
-      arguments.list_plants = true;
+    else if (option == "--list-bugs")
+      arguments.list_bugs = true;
     else if (option == "--rare")
       arguments.rare = true;
     else if (option == "--no-shrink")

@@ -12,7 +12,7 @@ namespace vow::sim {
 
 struct Arguments {
   bool help = false;
-  bool list_plants = false;
+  bool list_bugs = false;
   bool rare = false;
   std::uint64_t seeds = 200;
   std::optional<std::uint64_t> first_seed;  // none: a fresh one

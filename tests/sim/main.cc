@@ -33,7 +33,7 @@ void finish(const Arguments& arguments, const std::string& json) {
 
 void show_failure(const RunResult& result, const Restrictions& restrictions, const std::string& plant) {
   fmt::print("seed {} FAILED: {}\n  {}\n  again: {} --seed {}{}\n", result.seed, result.check, result.what,
-             plant.empty() ? "./dev sim" : "./dev sim --plant " + plant, result.seed,
+             plant.empty() ? "./dev sim" : "./dev sim --inject " + plant, result.seed,
              to_string(restrictions));
   std::fflush(stdout);
 }
@@ -147,7 +147,7 @@ int run_plant(const Arguments& arguments) {
   return found ? 0 : 1;
 }
 
-int list_plants() {
+int list_bugs() {
   for (const Plant& plant : plants()) {
     const bool elsewhere = plant.catcher == Plant::Catcher::others;
     fmt::print("{:36} {}{}\n", plant.name, plant.words, elsewhere ? " (caught by other tests)" : "");
@@ -163,13 +163,13 @@ bool plant_bug(Arguments& arguments) {
     if (!arguments.restrictions.kind) arguments.restrictions.kind = plant.world();
     return true;
   }
-  fmt::print(stderr, "vow_sim: there is no planted bug '{}': see --list-plants\n", arguments.plant);
+  fmt::print(stderr, "vow_sim: unknown bug '{}': see --list-bugs\n", arguments.plant);
   return false;
 }
 
 int run(Arguments arguments) {
   if (arguments.help) return fmt::print("{}", usage), 0;
-  if (arguments.list_plants) return list_plants();
+  if (arguments.list_bugs) return list_bugs();
   if (!arguments.plant.empty() && !plant_bug(arguments)) return 2;
   make_checks_throw();
   if (arguments.seed) return run_one(arguments);

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev sim [--exhaustive] [--seeds N] [--seed S] [--plant BUG] [--list-plants] [...]
+# ./dev sim [--exhaustive] [--seeds N] [--seed S] [--inject BUG] [--list-bugs] [...]
 # Runs the simulator: many fresh seeds, or one again with its trace, or with a planted bug. With --exhaustive it takes
 # the transactions' code through all schedules of a small world instead.
 #
