@@ -212,7 +212,7 @@ void client::run_erased(std::string_view name, const run_options& options,
 
 void sdk::run_until_committed(client_core& core, std::string_view name, const run_options& options,
                               const std::function<void(tx&)>& body) {
-  auto longest = options.retry.first_wait;
+  std::uint32_t failures = 0;
   const auto attempts = std::make_shared<sdk::EarlierAttempts>();
   for (std::uint32_t nth = 1;; ++nth) {
     const std::size_t lost_before = attempts->lost.size();
@@ -224,9 +224,7 @@ void sdk::run_until_committed(client_core& core, std::string_view name, const ru
       --nth;
       continue;
     }
-    const auto half = static_cast<std::uint64_t>(longest.count()) / 2;
-    core.pause(std::chrono::milliseconds(half + core.draw(half + 1)), options.stop);
-    longest = std::min(longest * 2, options.retry.longest_wait);
+    core.pause(core.backoff(options.retry, ++failures), options.stop);
   }
 }
 

@@ -159,6 +159,11 @@ std::uint64_t client_core::draw(std::uint64_t below) {
   return random_.below(below);
 }
 
+std::chrono::milliseconds client_core::backoff(const retry& policy, std::uint32_t failures) {
+  const std::lock_guard lock(random_mutex_);
+  return std::chrono::milliseconds(backoff_ms(backoff_options(policy), failures, random_));
+}
+
 std::uint64_t client_core::draw_nonce() { return draw(txn::nonce_max) + 1; }
 
 void client_core::pause(std::chrono::milliseconds time, const std::stop_token& stop) {

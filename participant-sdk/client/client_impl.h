@@ -2,6 +2,7 @@
 // that it holds, and the threads that end branches when the coordinator asks for it.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <condition_variable>
 #include <functional>
@@ -14,6 +15,7 @@
 #include <thread>
 #include <vector>
 
+#include "coordinator/common/base/backoff.h"
 #include "participant-sdk/client/coordinator_session.h"
 #include "participant-sdk/client/recent_branches.h"
 #include "participant-sdk/lock/lease_keeper.h"
@@ -30,6 +32,13 @@ namespace vow::sdk {
 
 // How many branches' outcomes one call may ask for.
 inline constexpr std::size_t questions_max = 1'000;
+
+inline BackoffOptions backoff_options(const retry& policy) {
+  const auto ms = [](auto time) {
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(time.count(), 0));
+  };
+  return {ms(policy.first_wait), ms(policy.longest_wait)};
+}
 
 // A prepared branch of this process that has not ended. `busy` is set while a thread works on its end.
 struct HeldBranch {
@@ -69,6 +78,7 @@ class client_core final : private Probed {
 
   [[nodiscard]] std::uint64_t draw_nonce();
   [[nodiscard]] std::uint64_t draw(std::uint64_t below);
+  [[nodiscard]] std::chrono::milliseconds backoff(const retry& policy, std::uint32_t failures);
 
   // Returns early if a stop is requested.
   void pause(std::chrono::milliseconds time, const std::stop_token& stop);

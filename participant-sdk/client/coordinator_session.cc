@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <pthread.h>
 
+#include "coordinator/common/base/backoff.h"
 #include "coordinator/common/base/endpoint.h"
 
 namespace vow::sdk {
@@ -14,8 +15,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::uint16_t port_default = 7400;
-constexpr auto look_again_first = 50ms;
-constexpr auto look_again_longest = 1'000ms;
+constexpr BackoffOptions discovery_backoff{.first_ms = 50, .cap_ms = 1'000};
 constexpr auto ask_again = 20ms;
 constexpr auto goodbye_timeout = 200ms;
 constexpr std::int32_t commands_of_a_poll_max = 1'000;
@@ -219,8 +219,7 @@ void Link::publish(const std::shared_ptr<Connection>& connection) {
 
 // Null: stopped.
 std::shared_ptr<Connection> Link::find_leader() {
-  auto again_in = std::chrono::milliseconds(look_again_first);
-  while (true) {
+  for (std::uint32_t round = 1;; ++round) {
     std::vector<std::string> candidates;
     {
       const std::lock_guard lock(mutex_);
@@ -242,9 +241,7 @@ std::shared_ptr<Connection> Link::find_leader() {
               candidates.begin() + static_cast<std::ptrdiff_t>(i + 1);
       if (is_new) candidates.insert(candidates.begin() + static_cast<std::ptrdiff_t>(i + 1), leads);
     }
-    wait(again_in / 2 +
-         std::chrono::milliseconds(random_.below(static_cast<std::uint64_t>(again_in.count()) / 2 + 1)));
-    again_in = std::min(again_in * 2, std::chrono::milliseconds(look_again_longest));
+    wait(std::chrono::milliseconds(backoff_ms(discovery_backoff, round, random_)));
   }
 }
 

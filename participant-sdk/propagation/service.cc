@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "participant-sdk/client/client_impl.h"
 #include "participant-sdk/support/errors.h"
 #include "participant-sdk/transaction/transaction.h"
 
@@ -17,8 +18,8 @@ std::chrono::milliseconds sendings::time_left() const {
 void sendings::lost(const std::string& problem) {
   if (++lost_ >= how_.attempts) give_up(problem);
   const auto left = in_.deadline() - std::chrono::steady_clock::now();
-  if (left <= wait_ || !in_.inside().pause(wait_)) give_up(problem);
-  wait_ = std::min(wait_ * 2, how_.longest_wait);
+  const std::chrono::milliseconds delay(max_backoff_ms(sdk::backoff_options(how_), lost_));
+  if (left <= delay || !in_.inside().pause(delay)) give_up(problem);
 }
 
 void sendings::give_up(const std::string& problem) const {

@@ -1,6 +1,6 @@
 vow_test(delivery OPTIMIZED
   SOURCES
-    delivery/backoff_test.cc delivery/load_balancer_test.cc delivery/bounds_test.cc delivery/session_choice_test.cc delivery/failure_test.cc
+    delivery/timer_wheel_test.cc delivery/load_balancer_test.cc delivery/bounds_test.cc delivery/session_choice_test.cc delivery/failure_test.cc
     delivery/model_test.cc delivery/delivery_test.cc delivery/model.cc
   DEPENDS delivery)
 

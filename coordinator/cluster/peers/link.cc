@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/common/base/backoff.h"
 #include "coordinator/common/net/clock.h"
 
 namespace vow::peers {
@@ -22,8 +23,7 @@ PeerLink::PeerLink(NodeId peer, std::shared_ptr<PeerOutbox> outbox, Context link
       outbox_(std::move(outbox)),
       context_(std::move(link_context)),
       random_(random),
-      timer_(context_.base, -1, 0, [this] { on_timer(); }),
-      backoff_ms_(context_.options.backoff_ms_min) {}
+      timer_(context_.base, -1, 0, [this] { on_timer(); }) {}
 
 PeerLink::~PeerLink() {
   ++*lookup_;
@@ -35,7 +35,7 @@ void PeerLink::set_address(const std::string& address) {
   if (state_ != State::waiting) disconnect("its address has changed");
   address_ = address;
   outbox_->count([&](PeerFigures& figures) { figures.address = address; });
-  backoff_ms_ = context_.options.backoff_ms_min;
+  failures_ = 0;
   problem_is_told_ = false;
   if (address_.empty()) {
     timer_.disable();
@@ -134,7 +134,7 @@ void PeerLink::greeted(bool is_ready) {
     return;
   }
   state_ = State::connected;
-  backoff_ms_ = context_.options.backoff_ms_min;
+  failures_ = 0;
   outbox_->count([](PeerFigures& figures) { ++figures.connects; });
   outbox_->set_online(true);
   context_.log(fmt::format("connected to node {} at {}", peer_.value(), address_));
@@ -223,8 +223,7 @@ void PeerLink::disconnect(const std::string& why) {
         fmt::format("no connection to node {} at {}: {}; trying again", peer_.value(), address_, why));
     problem_is_told_ = true;
   }
-  wait(random_.between(backoff_ms_ / 2, backoff_ms_));
-  backoff_ms_ = std::min(2 * backoff_ms_, context_.options.backoff_ms_max);
+  wait(backoff_ms({context_.options.backoff_ms_min, context_.options.backoff_ms_max}, ++failures_, random_));
 }
 
 }  // namespace vow::peers

@@ -160,7 +160,7 @@ class PeerLink {
 
   State state_ = State::waiting;
   net::Event timer_;
-  std::uint64_t backoff_ms_;
+  std::uint32_t failures_ = 0;  // consecutive
   std::uint64_t attempts_ = 0;
   std::uint64_t state_since_ms_ = 0;
   bool problem_is_told_ = false;  // to the log, since the last time it was connected

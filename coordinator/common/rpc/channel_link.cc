@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <sys/socket.h>
 
+#include "coordinator/common/base/backoff.h"
 #include "coordinator/common/net/clock.h"
 
 namespace vow::rpc {
@@ -234,9 +235,8 @@ void Channel::Link::broke(const std::string& why) {
     if (state_ != State::closed) state_ = served ? State::down : State::waiting;
     if (state_ == State::waiting) {
       ++figures_.failed_connects;
-      const std::uint64_t longest =
-          std::min(options_.back_off_ms << std::min(failures_ - 1, 20u), options_.back_off_ms_max);
-      waits_until_ms_ = net::coarse_ms() + longest / 2 + random_.below(longest / 2 + 1);
+      waits_until_ms_ =
+          net::coarse_ms() + backoff_ms({options_.back_off_ms, options_.back_off_ms_max}, failures_, random_);
     }
   }
   for (const PendingCall& call : calls) {

@@ -45,8 +45,8 @@
 #include <string>
 #include <vector>
 
+#include "coordinator/common/base/backoff.h"
 #include "coordinator/common/base/random.h"
-#include "coordinator/service/delivery/backoff.h"
 #include "coordinator/service/delivery/pending_commands.h"
 #include "coordinator/service/delivery/resources.h"
 #include "coordinator/service/delivery/sessions.h"

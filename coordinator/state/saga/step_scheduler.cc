@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/common/base/backoff.h"
 #include "coordinator/common/base/bug_injection.h"
 
 namespace vow::sagas {
@@ -28,12 +29,10 @@ void Attempts::plan(const SagaId& saga, Trial& trial, std::uint64_t due_ms) {
   due_.emplace(due_ms, saga);
 }
 
-// The pause doubles each time, up to the longest. A random half of it keeps those apart that failed together.
 void Attempts::pause(const Saga& saga, const Attempt& attempt, Trial& trial, std::uint64_t now_ms) {
   const Retry& retry = saga.definition().steps[attempt.task.step].retry;
-  const std::uint32_t doublings = std::min<std::uint32_t>(trial.pauses++, 30);
-  const std::uint64_t longest = std::min(retry.first_pause_ms << doublings, retry.longest_pause_ms);
-  plan(attempt.saga, trial, now_ms + longest - random_.below(longest / 2 + 1));
+  const BackoffOptions backoff{retry.first_pause_ms, retry.longest_pause_ms};
+  plan(attempt.saga, trial, now_ms + backoff_ms(backoff, ++trial.pauses, random_));
 }
 
 void Attempts::applied(const Record& record, std::uint64_t now_ms) {

@@ -28,7 +28,7 @@ class VOW_EXPORT sendings {
  public:
   /// `where` names the service in error messages: "POST http://payments:8080/pay".
   sendings(const tx& in, std::string where, const retry& how)
-      : in_(in), where_(std::move(where)), how_(how), wait_(how.first_wait) {}
+      : in_(in), where_(std::move(where)), how_(how) {}
 
   /// The time until the transaction's deadline, more than zero. Throws as lost() does if it is past.
   [[nodiscard]] std::chrono::milliseconds time_left() const;
@@ -42,7 +42,6 @@ class VOW_EXPORT sendings {
   const tx in_;
   const std::string where_;
   const retry how_;
-  std::chrono::milliseconds wait_;
   std::uint32_t lost_ = 0;
 };
 

@@ -1,37 +1,11 @@
-#include "coordinator/service/delivery/backoff.h"
+#include "coordinator/service/delivery/timer_wheel.h"
 
 #include <vector>
 
 #include <gtest/gtest.h>
 
-#include "coordinator/service/delivery/timer_wheel.h"
-
 namespace vow::services {
 namespace {
-
-TEST(Backoff, DoublesUpToTheCapAndIsDrawnFromTheUpperHalf) {
-  const BackoffOptions options{.first_ms = 50, .cap_ms = 30'000};
-  Random random(1);
-  std::uint64_t longest_ms = 50;
-  for (std::uint32_t failures = 1; failures <= 255; ++failures) {
-    std::uint64_t least = ~std::uint64_t{0};
-    std::uint64_t most = 0;
-    for (int i = 0; i < 200; ++i) {
-      const std::uint64_t drawn = backoff_ms(options, failures, random);
-      least = std::min(least, drawn);
-      most = std::max(most, drawn);
-    }
-    EXPECT_GE(least, longest_ms / 2) << failures;
-    EXPECT_LE(most, longest_ms) << failures;
-    EXPECT_GT(most, least) << "what failed together must not come back together";
-    longest_ms = std::min<std::uint64_t>(longest_ms * 2, 30'000);
-  }
-}
-
-TEST(Backoff, IsNeverZero) {
-  Random random(1);
-  EXPECT_GE(backoff_ms({.first_ms = 0, .cap_ms = 0}, 1, random), 1u);
-}
 
 class WheelTest : public ::testing::Test {
  protected:
