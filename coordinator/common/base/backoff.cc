@@ -12,7 +12,7 @@ std::uint64_t max_backoff_ms(const BackoffOptions& options, std::uint32_t failur
 
 std::uint64_t backoff_ms(const BackoffOptions& options, std::uint32_t failures, Random& random) {
   const std::uint64_t max_ms = std::max<std::uint64_t>(max_backoff_ms(options, failures), 1);
-  return random.between(max_ms - max_ms / 2, max_ms);
+  return max_ms - random.below(max_ms / 2 + 1);
 }
 
 }  // namespace vow
