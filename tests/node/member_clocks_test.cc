@@ -67,5 +67,14 @@ TEST_F(Clocks, OfThisProcessAloneAreNotEnough) {
   EXPECT_TRUE(clocks.knows_most({self})) << "but in a cell of one";
 }
 
+TEST_F(Clocks, AgreeWithinExactlyOneMinute) {
+  for (const std::int64_t sign : {1, -1}) {
+    show(sign * 60'000, 0, 0);
+    EXPECT_EQ(clocks.astray_ms(self, voters), std::nullopt);
+    show(sign * 60'001, 0, 0);
+    EXPECT_EQ(clocks.astray_ms(self, voters), sign * 60'001);
+  }
+}
+
 }  // namespace
 }  // namespace vow::node

@@ -79,5 +79,30 @@ TEST_F(Time, InWhichNoTransactionCanBeginIsWaitedOut) {
   EXPECT_EQ(clock_check(), "ok");
 }
 
+TEST_F(Time, IsSetBackOnlyIfTheLogIsMoreThanAnHourAhead) {
+  node.jump_wall_clock(year_ms);
+  node.until_it_leads();
+  const std::uint64_t stamp_ms = commit_one();
+  const auto restart_behind_by = [&](std::uint64_t ms) {
+    node.jump_wall_clock(static_cast<std::int64_t>(stamp_ms - ms - node.now().wall_ms));
+    node.restart();
+    node.until_it_leads();
+    return node.coordinator().machine().decisions().time_ms();
+  };
+  EXPECT_GE(restart_behind_by(3'600'000), stamp_ms);
+  EXPECT_LT(restart_behind_by(3'600'500), stamp_ms);
+}
+
+TEST_F(Time, BeyondTheRangeOfXidsStartsNoTerm) {
+  const auto leads_at = [&](std::uint64_t wall_ms) {
+    node.jump_wall_clock(static_cast<std::int64_t>(wall_ms - node.now().wall_ms));
+    node.restart();
+    node.pass(500);
+    return node.coordinator().is_leading();
+  };
+  EXPECT_FALSE(leads_at(txn::Xid::clock_ms_max + 1));
+  EXPECT_TRUE(leads_at(txn::Xid::clock_ms_max - 500));
+}
+
 }  // namespace
 }  // namespace vow::services

@@ -158,5 +158,13 @@ TEST_F(DeliveryFailure, ReportsKeepASessionAliveOnlyWhileTheySaySomethingNew) {
       << "who never polls again must not keep what is queued for it";
 }
 
+TEST_F(DeliveryFailure, ASessionExpiresAfterTenSecondsOfSilence) {
+  open(1);
+  pass(9'999);
+  EXPECT_TRUE(delivery->has_session(txn::SessionNumber(1)));
+  pass(1);
+  EXPECT_FALSE(delivery->has_session(txn::SessionNumber(1)));
+}
+
 }  // namespace
 }  // namespace vow::services

@@ -201,5 +201,54 @@ TEST_F(LockManagerTest, LeavesRoomForOthersAlsoIfRequestsComeAtOnce) {
   EXPECT_EQ(open(1'000).error().code, Problem::Code::overloaded);
 }
 
+TEST_F(LockManagerTest, ReleasesARevokedLockAfterTheLeasePlusATenth) {
+  (void)acquire(job(ann));
+  bob_waits();
+  wire::RevokeLock revoke;
+  revoke.name = "job";
+  ASSERT_TRUE(call(&NodeCoordinator::revoke_lock, revoke).ok());
+  node.pass(50);  // the leader counts from the tick at which it first sees the revocation
+  node.pass(500);
+  ASSERT_TRUE(renew(ann).ok());
+  node.pass(550);
+  EXPECT_FALSE(told_bob);
+  node.pass(50);
+  EXPECT_TRUE(bob_holds());
+}
+
+TEST_F(LockManagerTest, ExpiresANewLeaseAfterItsTtlPlusATenth) {
+  (void)acquire(job(ann));
+  bob_waits();
+  node.pass(1'050);
+  EXPECT_FALSE(told_bob);
+  node.pass(50);
+  EXPECT_TRUE(bob_holds());
+}
+
+TEST_F(LockManagerTest, CountsARenewalFromItsConfirmationByAMajority) {
+  (void)acquire(job(ann));
+  bob_waits();
+  wire::OfLease request;
+  request.lease = ann;
+  bool is_renewed = false;
+  coordinator().renew_lease(request, [&](const auto& response) { is_renewed = response.ok(); });
+  EXPECT_FALSE(is_renewed);
+  node.pass(50);
+  ASSERT_TRUE(is_renewed);
+  node.pass(1'050);
+  EXPECT_FALSE(told_bob);
+  node.pass(50);
+  EXPECT_TRUE(bob_holds());
+}
+
+TEST_F(LockManagerTest, KeepsATransactionLockUntilTheDeadline) {
+  (void)acquire(job(bob, 2, begin()));
+  bob_waits();
+  node.pass(29'950);
+  EXPECT_FALSE(told_bob);
+  node.pass(50);
+  EXPECT_TRUE(bob_holds());
+}
+
 }  // namespace
 }  // namespace vow::services

@@ -140,5 +140,17 @@ TEST_F(SagasOfPrograms, AnswerAfterAWhileInAnyCase) {
   EXPECT_THAT(told(), ElementsAre("running"));
 }
 
+TEST_F(SagasOfPrograms, AbortTenSecondsAfterTheLastSessionOfTheirProcess) {
+  const auto program = coordinator().open_session({"program", {}, owner})->session;
+  const sagas::SagaId id = begin_program();
+  add(id, 0, "hotel");
+  node.pass(1'000);
+  coordinator().close_session(program);
+  node.pass(9'950);
+  EXPECT_EQ(shown(id).state, "running");
+  node.pass(50);
+  EXPECT_NE(shown(id).state, "running");
+}
+
 }  // namespace
 }  // namespace vow::services

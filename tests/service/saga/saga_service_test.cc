@@ -380,5 +380,26 @@ TEST_F(DrivenSagas, TryAgainAtOnceWhenAskedTo) {
   EXPECT_EQ(poll(service).commands.size(), 1u);
 }
 
+// A service that deduplicates by key would otherwise replay the step's response and never compensate.
+TEST_F(DrivenSagas, GiveACompensationItsOwnIdempotencyKey) {
+  const sagas::SagaId id = start(
+      R"({"name": "pay", "call": "POST http://bank/pay", "compensate": "POST http://bank/refund",
+          "retry": {"first_pause": "10ms"}},
+         {"name": "ship", "call": "POST http://depot/ship", "pivot": true})");
+  std::vector<std::string> keys;
+  for (const Answer::Kind response : {Answer::Kind::done, Answer::Kind::refused, Answer::Kind::error,
+                                      Answer::Kind::refused, Answer::Kind::done}) {
+    ASSERT_EQ(requests.size(), keys.size() + 1);
+    const auto [request, respond] = requests.back();
+    keys.push_back(std::map(request.headers.begin(), request.headers.end()).at("idempotency-key"));
+    respond({response, ""});
+    node.pass(200);
+  }
+  const std::string saga = to_string(id);
+  EXPECT_THAT(keys, ::testing::ElementsAre(saga + "/pay", saga + "/ship", saga + "/pay/undo",
+                                           saga + "/pay/undo", saga + "/pay/undo/1"));
+  EXPECT_EQ(shown(id).state, "compensated");
+}
+
 }  // namespace
 }  // namespace vow::services
