@@ -1,13 +1,13 @@
-# The headers that nearly every source reads are compiled once: those of the standard library and fmt, and for tests those of
-# GoogleTest. None of Vow's own is among them, so no change of Vow makes them out of date. GCC accepts a precompiled header only
-# with the options that it was made with, so there is one for each combination of options that targets have.
+# Precompiles the headers that nearly every source includes: the standard library, fmt and, for tests, GoogleTest. Vow's own
+# headers are left out, so that no change to Vow invalidates the result. GCC accepts a precompiled header only with the
+# options that it was built with, so there is one for each combination of options.
 include_guard()
 
-option(VOW_PRECOMPILE_HEADERS "Compile the headers of the standard library, fmt and GoogleTest only once" OFF)
+option(VOW_PRECOMPILE_HEADERS "Precompile the headers of the standard library, fmt and GoogleTest" OFF)
 
-# For the targets of this folder and those below it, once their options are final.
-function(vow_precompile_headers folder)
-  get_directory_property(targets DIRECTORY ${folder} BUILDSYSTEM_TARGETS)
+# Applies to all targets in the directory and its subdirectories. Call it once their compile options are final.
+function(vow_precompile_headers directory)
+  get_directory_property(targets DIRECTORY ${directory} BUILDSYSTEM_TARGETS)
   foreach(target ${targets})
     get_target_property(type ${target} TYPE)
     get_target_property(sources ${target} SOURCES)
@@ -15,9 +15,9 @@ function(vow_precompile_headers folder)
       vow_use_precompiled_header(${target})
     endif()
   endforeach()
-  get_directory_property(below DIRECTORY ${folder} SUBDIRECTORIES)
-  foreach(each ${below})
-    vow_precompile_headers(${each})
+  get_directory_property(subdirectories DIRECTORY ${directory} SUBDIRECTORIES)
+  foreach(subdirectory ${subdirectories})
+    vow_precompile_headers(${subdirectory})
   endforeach()
 endfunction()
 
@@ -50,12 +50,12 @@ function(vow_use_precompiled_header target)
     target_precompile_headers(${precompiled} PRIVATE ${headers})
   endif()
   target_precompile_headers(${target} REUSE_FROM ${precompiled})
-  target_compile_options(${target} PRIVATE -fpch-preprocess) # or ccache would read them all again
-  # std::string switches these off where they are wrong, but GCC 12 forgets such pragmas in a precompiled header.
+  target_compile_options(${target} PRIVATE -fpch-preprocess) # lets ccache skip the precompiled headers
+  # libstdc++ suppresses these false positives in std::string with pragmas, which GCC 12 loses in a precompiled header.
   target_compile_options(${target} PRIVATE -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread)
 endfunction()
 
-# What fmt and POCO define for those who use them, and what those headers look at, must be the same in all targets.
+# Linking fmt or POCO adds these definitions. They affect the precompiled headers, so all targets must have them.
 if(VOW_PRECOMPILE_HEADERS)
   add_compile_definitions(FMT_SHARED _FILE_OFFSET_BITS=64 _LARGEFILE64_SOURCE _REENTRANT _THREAD_SAFE _XOPEN_SOURCE=500)
 endif()

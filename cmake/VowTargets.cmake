@@ -1,14 +1,11 @@
-# One target per folder. `vow_library(raft SOURCES a.cc DEPENDS base storage)` makes the library vow_raft for the
-# product and, for simulators, vow_raft_injected: the same sources with planted bugs compiled in (all of them off). With
-# SIMULATES it is a part of a simulator itself, and there is only the second one.
+# Compiler options, and the functions that define Vow's libraries and tests.
 include_guard()
 
 option(VOW_SANITIZE_ADDRESS "Build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(VOW_SANITIZE_THREAD "Build with ThreadSanitizer" OFF)
 
-# Objects do not name the folder that they were built in, so that ccache finds in every clone what another one compiled.
-# ccache passes paths below CCACHE_BASEDIR relative to the build's folder, hence the second prefix. Builds for a debugger
-# keep the whole path of their sources.
+# Object files contain no absolute paths, so that clones share ccache entries. ccache rewrites paths under CCACHE_BASEDIR
+# relative to the build directory, hence the second prefix. Debug builds keep full paths for the debugger.
 find_program(VOW_CCACHE ccache)
 if(VOW_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   set(CMAKE_CXX_COMPILER_LAUNCHER
@@ -20,16 +17,16 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/= -ffile-prefix-map=${sources_from_build}=)
 endif()
 
-# GCC collects its garbage from 128 MB on, which nearly every source needs. This saves a twentieth of its time.
+# GCC starts garbage collection at 128 MB, which nearly every source exceeds. A higher threshold saves 5% of compile time.
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=786432>)
 
-# There are a hundred programs of tests, and mold links them much faster. What is shipped is linked as anywhere else.
+# mold links the many test executables much faster. The shipped binaries use the default linker.
 if(VOW_BUILD_TESTS)
   include(CheckLinkerFlag)
   check_linker_flag(CXX -fuse-ld=mold VOW_HAS_MOLD)
 endif()
 
-# Sanitized builds are for tests alone: they compile each source once, with planted bugs.
+# Sanitizer builds are only for tests, so they compile each library once, with bug injection.
 set(VOW_SANITIZED OFF)
 if(VOW_SANITIZE_ADDRESS OR VOW_SANITIZE_THREAD)
   set(VOW_SANITIZED ON)
@@ -44,10 +41,11 @@ elseif(VOW_SANITIZE_THREAD)
   add_link_options(-fsanitize=thread)
 endif()
 
-# What every target of ours has: the root as include path, and no warning left. Who builds Vow to use it may have a
-# compiler that we do not know, or optimize as we do not: there a warning stays one. The presets compile several sources
-# of a target at a time (CMAKE_UNITY_BUILD), since reading headers takes half of the time. So two sources of a target may not
-# have different things of the same name in their anonymous namespaces, which GCC takes for those of headers there.
+# Options of all Vow targets. Warnings are errors only when tests are built, because users may have other compilers or
+# optimization levels.
+#
+# The presets use unity builds, since parsing headers takes half of the compile time. Names in anonymous namespaces must
+# therefore be unique within a target. GCC treats the sources of a unity build as headers, hence -Wno-subobject-linkage.
 add_library(vow_options INTERFACE)
 target_include_directories(vow_options INTERFACE ${PROJECT_SOURCE_DIR})
 target_compile_options(vow_options INTERFACE
@@ -55,13 +53,16 @@ target_compile_options(vow_options INTERFACE
   $<IF:$<CXX_COMPILER_ID:GNU>,-Wshadow=local,-Wshadow>
   $<$<AND:$<BOOL:${CMAKE_UNITY_BUILD}>,$<CXX_COMPILER_ID:GNU>>:-Wno-subobject-linkage>)
 
-# Larger units compile faster as a whole, and slower after one change: they are for what nobody builds after each line.
+# Larger unity batches speed up a full build and slow down an incremental one. Use them for targets that are rarely rebuilt.
 function(vow_compile_in_large_units target)
   if($CACHE{CMAKE_UNITY_BUILD})
     set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 12)
   endif()
 endfunction()
 
+# `vow_library(raft SOURCES a.cc DEPENDS base storage)` defines vow_raft for the product, and vow_raft_injected for the
+# simulators: the same sources with the injectable bugs compiled in, but disabled. SIMULATES marks a part of a simulator,
+# which has only the second variant.
 function(vow_library name)
   cmake_parse_arguments(ARG "SIMULATES" "" "SOURCES;DEPENDS;LINKS" ${ARGN})
   if(NOT ARG_SIMULATES OR VOW_SANITIZED)
@@ -75,17 +76,17 @@ function(vow_library name)
   vow_add_library(${name} _injected)
   target_compile_definitions(vow_${name}_injected PUBLIC VOW_BUG_INJECTION)
   vow_compile_in_large_units(vow_${name}_injected)
-  # Built only where a simulator needs it. Tools that read the compile commands should see each file once, as the
-  # product has it.
+  # This variant is built only if a simulator needs it. Tools that read compile_commands.json should see each file once,
+  # with the product's options.
   set_target_properties(vow_${name}_injected PROPERTIES EXPORT_COMPILE_COMMANDS ${ARG_SIMULATES} EXCLUDE_FROM_ALL ON)
 endfunction()
 
-# One variant of a library, by the arguments of vow_library.
+# Defines one variant of a library from the arguments of vow_library.
 macro(vow_add_library name variant)
   set(target vow_${name}${variant})
   add_library(${target} STATIC ${ARG_SOURCES})
   if(VOW_SANITIZED)
-    # GCC takes what sanitizers add to the code for uses of uninitialized values, even inside the standard library.
+    # Sanitizer instrumentation makes GCC report false uses of uninitialized values, even in the standard library.
     target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
   endif()
   target_link_libraries(${target} PUBLIC vow_options ${ARG_LINKS})
@@ -94,16 +95,16 @@ macro(vow_add_library name variant)
   endforeach()
 endmacro()
 
-# A program of tests: `vow_test_program(buyer SOURCES buyer.cc DEPENDS sdk_sqlite)`. It is compiled longer than it runs,
-# above all with sanitizers. Libraries that it tests are optimized all the same; headers are as it is, and are compiled as
-# they are shipped by the tests of the package and of the guide.
+# `vow_test_program(buyer SOURCES buyer.cc DEPENDS sdk_sqlite)` defines a test executable. It is not optimized, because
+# compiling it takes longer than running it, especially with sanitizers. The libraries under test are still optimized.
+# Inline code from headers is not; the package and guide tests compile the public headers as users do.
 function(vow_test_program program)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPENDS;LINKS" ${ARGN})
   add_executable(${program} ${ARG_SOURCES})
   target_compile_options(${program} PRIVATE -O0)
   if(VOW_SANITIZE_ADDRESS)
-    # Checking every pointer for null and alignment takes a quarter of the compile time. The libraries have these checks, and
-    # AddressSanitizer reports an access through a null pointer here too.
+    # Null and alignment checks take a quarter of the compile time. The libraries keep them, and AddressSanitizer still
+    # reports null dereferences here.
     target_compile_options(${program} PRIVATE -fno-sanitize=null,alignment)
   endif()
   target_link_options(${program} PRIVATE $<$<BOOL:${VOW_HAS_MOLD}>:-fuse-ld=mold>)
@@ -112,19 +113,19 @@ function(vow_test_program program)
   target_link_libraries(${program} PRIVATE ${ARG_DEPENDS} vow_options ${ARG_LINKS})
 endfunction()
 
-# `vow_test(raft SOURCES a_test.cc DEPENDS raft)` makes the test program raft_test and names it to ctest. `LABELS` may be
+# `vow_test(raft SOURCES a_test.cc DEPENDS raft)` defines the executable raft_test and registers it with ctest. LABELS:
 #
-#   slow     not in quick runs
-#   full     heavy: only in full runs
-#   asan     run once more with AddressSanitizer and UndefinedBehaviorSanitizer: what parses, handles memory or has threads
-#   tsan     run once more with ThreadSanitizer: what has threads
+#   slow     excluded from `./dev test --quick`
+#   full     heavy; run only by `./dev test --full` and `./dev nightly`
+#   asan     also run with AddressSanitizer and UndefinedBehaviorSanitizer; for parsers, memory management and threads
+#   tsan     also run with ThreadSanitizer; for code with threads
 #
-# Left out with sanitizers are pure parts that run inside the simulator there (sim_smoke), and whole processes.
+# Pure code needs no sanitizer label, because sim_smoke runs it under AddressSanitizer. Tests of whole processes have none.
 #
-# `SHARDS 3` splits a test that mostly waits into three that run side by side: raft_1 to raft_3.
+# `SHARDS 3` splits a test that mostly waits into raft_1 to raft_3, which run in parallel.
 #
-# `OPTIMIZED` is for a test that mostly computes. Otherwise even the libraries run slowly in it: of each template that
-# both use, the linker takes the test's copy.
+# OPTIMIZED is for CPU-bound tests. Without it the libraries are slow too, because the linker picks the test's unoptimized
+# copy of each template instantiation that they share.
 function(vow_test name)
   cmake_parse_arguments(ARG "OPTIMIZED" "SHARDS" "SOURCES;DEPENDS;LINKS;LABELS" ${ARGN})
   vow_test_program(${name}_test SOURCES ${ARG_SOURCES} DEPENDS ${ARG_DEPENDS}
@@ -140,15 +141,15 @@ function(vow_test name)
   endif()
 endfunction()
 
-# `vow_test_runs(shop_test VOW_BUYER buyer)` builds a program that a test starts, and gives the test its path as a macro.
-# Tests run in the root of the sources. The path begins there, so that ccache finds the test's objects in every clone.
+# `vow_test_runs(shop_test VOW_BUYER buyer)` builds a helper executable with the test, and passes its path as a macro. The
+# path is relative to the source root, where tests run, so that clones share ccache entries.
 function(vow_test_runs test macro program)
   add_dependencies(${test} ${program})
   target_compile_definitions(${test} PRIVATE ${macro}="$<PATH:RELATIVE_PATH,$<TARGET_FILE:${program}>,${PROJECT_SOURCE_DIR}>")
 endfunction()
 
-# The cases of a program of GoogleTest, dealt out among so many tests. They begin first, as they take longest.
-# One that is dealt no case fails.
+# Distributes the cases of a GoogleTest executable over several tests. Their COST makes ctest start them early. An empty
+# shard fails.
 function(vow_add_shards name shards labels)
   foreach(shard RANGE 1 ${shards})
     math(EXPR index "${shard} - 1")
@@ -159,9 +160,9 @@ function(vow_add_shards name shards labels)
   endforeach()
 endfunction()
 
-# Runs a program's cases once more, with MySQL's own server in the place of MariaDB's, if `./dev test` could fetch it.
+# Runs an executable's cases again with MySQL instead of MariaDB, if `./dev test` was able to download the server.
 function(vow_test_on_mysql name shards labels)
-  file(GLOB server CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/build/mysql/mysqld) # it may come after the first build
+  file(GLOB server CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/build/mysql/mysqld) # may appear after the first build
   if(server)
     list(APPEND VOW_TEST_ENVIRONMENT VOW_MYSQLD=${server})
     vow_add_shards(${name}_on_mysql ${shards} "${labels}" ${ARGN})
