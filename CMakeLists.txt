@@ -1,12 +1,12 @@
 cmake_minimum_required(VERSION 3.25)
 project(Vow VERSION 0.1.0 LANGUAGES C CXX)
 
-# Who builds Vow as a part of something else wants the participant SDK alone: docs/install.md.
+# A project that embeds Vow gets only the participant SDK by default; see docs/install.md.
 include(CMakeDependentOption)
 option(VOW_BUILD_COORDINATOR "Build the coordinator" ${PROJECT_IS_TOP_LEVEL})
 cmake_dependent_option(VOW_BUILD_TESTS "Build tests and benchmarks" ${PROJECT_IS_TOP_LEVEL} VOW_BUILD_COORDINATOR OFF)
 option(VOW_BUILD_EXAMPLES "Build the examples" ${VOW_BUILD_TESTS})
-option(VOW_INSTALL "Make rules for `cmake --install`" ${PROJECT_IS_TOP_LEVEL})
+option(VOW_INSTALL "Generate install rules" ${PROJECT_IS_TOP_LEVEL})
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -23,7 +23,7 @@ find_package(fmt REQUIRED)
 find_package(PkgConfig REQUIRED)
 
 if(VOW_INSTALL)
-  add_custom_target(installed COMMENT "Built what `cmake --install` installs")
+  add_custom_target(installed COMMENT "Built all targets that `cmake --install` needs")
 endif()
 
 add_subdirectory(thrift)
@@ -42,10 +42,12 @@ if(VOW_BUILD_TESTS)
   find_package(GTest REQUIRED)
   find_package(benchmark REQUIRED)
   add_subdirectory(tests)
-  add_subdirectory(bench)
+  # Benchmarks are built on demand (`./dev bench`, or the target bench/all), except those that also run as tests.
+  add_subdirectory(bench EXCLUDE_FROM_ALL)
+  set_target_properties(bench_failover bench_lock_faults bench_lock_pauses PROPERTIES EXCLUDE_FROM_ALL OFF)
   if(VOW_PRECOMPILE_HEADERS)
-    foreach(folder coordinator storage participant-sdk tests bench)
-      vow_precompile_headers(${folder})
+    foreach(directory coordinator storage participant-sdk tests bench)
+      vow_precompile_headers(${directory})
     endforeach()
   endif()
 endif()

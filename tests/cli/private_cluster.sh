@@ -14,4 +14,4 @@ cp -r "$root/dev" "$root/tools" .
 mkdir -p build/release/coordinator/cli
 cp "$vow_built" build/release/coordinator/cli/vow
 printf 'build() { :; }\nneed_packages_of() { :; }\n' >>tools/dev/presets.sh
-trap './dev cluster stop >stopped 2>&1 || true; rm -rf "$folder"' EXIT
+trap './dev cluster stop >stopped 2>&1 || true; rm -rf "$work_dir"' EXIT

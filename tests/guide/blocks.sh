@@ -1,9 +1,9 @@
 # shellcheck shell=bash
-# Taking blocks of code out of pages. A test script sources this.
+# Extracts code blocks from Markdown pages. Sourced by test scripts.
 
-# Each block of code of the page as a file, NUMBER.LANGUAGE, and beside it NUMBER.at: the section, and the file whose
-# name stands above the block.
-take_blocks() { # PAGE FOLDER
+# Writes each code block to NUMBER.LANGUAGE. NUMBER.at gets the block's section and, if the line above the block names a
+# file, that name.
+extract_blocks() { # PAGE DIRECTORY
   mkdir -p "$2"
   awk -v into="$2" '
     /^## / { section = substr($0, 4) }

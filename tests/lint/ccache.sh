@@ -1,15 +1,15 @@
 # shellcheck shell=bash
-# What a test script builds comes from ccache if it was compiled before, though the folder is another each time.
-# A script sources this after expect.sh, in the folder that it begins in, and before it changes HOME.
-# shellcheck disable=SC2154 # $root and $compiler are the script's
+# Lets a test script's builds hit ccache although its temporary directory differs on every run. Source this file after
+# expect.sh, before changing directory or HOME.
+# shellcheck disable=SC2154 # the script sets $root and $compiler
 if command -v ccache >/dev/null; then
   CCACHE_DIR=$(ccache --get-config cache_dir)
   export CCACHE_DIR CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=true
   export CMAKE_C_COMPILER_LAUNCHER=ccache CMAKE_CXX_COMPILER_LAUNCHER=ccache
 fi
 
-# A g++ for the commands that pages show. They compile and link at once, which ccache would not remember.
-compiler=$(command -v "$compiler") # If it is named g++, CMake must still find the real one.
+# Wraps g++ for the commands in the documentation. They compile and link in one step, which ccache cannot cache.
+compiler=$(command -v "$compiler") # Resolve it now, so that CMake does not find the wrapper.
 mkdir .bin
 cat >.bin/g++ <<END
 #!/usr/bin/env bash

@@ -1,57 +1,58 @@
 # shellcheck shell=bash
-# Expectations on commands. A test script sources this, states what it expects, and ends with `finish`.
-# It runs in an empty folder of its own; $root is the repository.
+# Assertions for test scripts. A script sources this file, makes its assertions, and ends with `finish`. It runs in the
+# empty temporary directory $work_dir; $root is the repository.
 set -euo pipefail
 
 export root
 root=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+work_dir=$(mktemp -d)
+trap 'rm -rf "$work_dir"' EXIT
+cd "$work_dir"
 
-expectations=0
-unmet=0
+assertions=0
+failures=0
 
-# The file with what is on standard input as its content.
-file() { # PATH
+# Writes standard input to the file, creating its directory.
+write_file() { # PATH
   mkdir -p "$(dirname "$1")"
   cat >"$1"
 }
 
-# Tries until the command succeeds, for a minute: a busy machine is slow.
+# Retries the command until it succeeds. The timeout of a minute allows for a busy machine.
 eventually() { # COMMAND...
-  local tries
-  for ((tries = 0; tries < 1200; ++tries)); do
+  local attempt
+  for ((attempt = 0; attempt < 1200; ++attempt)); do
     "$@" && return
     sleep 0.05
   done
   return 1
 }
 
-accepts() { # WHAT COMMAND...
-  local said
-  expectations=$((expectations + 1))
-  said=$("${@:2}" 2>&1) || { unmet=$((unmet + 1)) && echo "should accept $1, but: $said"; }
+# Asserts that the command succeeds.
+accepts() { # DESCRIPTION COMMAND...
+  local output
+  assertions=$((assertions + 1))
+  output=$("${@:2}" 2>&1) || { failures=$((failures + 1)) && echo "FAILED: $1: expected success, got: $output"; }
 }
 
-# The command must fail, and say this: another failure, say of a missing program, proves nothing.
-refuses() { # WHAT SAYING COMMAND...
-  local said status=0
-  expectations=$((expectations + 1))
-  said=$("${@:3}" 2>&1) || status=$?
-  ((status != 0)) && [[ $said == *"$2"* ]] && return
-  unmet=$((unmet + 1))
-  echo "should refuse $1 saying '$2', but: exit $status, $said"
+# Asserts that the command fails with this message, so that an unrelated failure does not pass the test.
+rejects() { # DESCRIPTION MESSAGE COMMAND...
+  local output status=0
+  assertions=$((assertions + 1))
+  output=$("${@:3}" 2>&1) || status=$?
+  ((status != 0)) && [[ $output == *"$2"* ]] && return
+  failures=$((failures + 1))
+  echo "FAILED: $1: expected a failure with '$2', got exit status $status: $output"
 }
 
-equals() { # WHAT EXPECTED ACTUAL
-  expectations=$((expectations + 1))
+equals() { # DESCRIPTION EXPECTED ACTUAL
+  assertions=$((assertions + 1))
   [ "$2" = "$3" ] && return
-  unmet=$((unmet + 1))
-  echo "$1 should be '$2', not '$3'"
+  failures=$((failures + 1))
+  echo "FAILED: $1: expected '$2', got '$3'"
 }
 
 finish() {
-  echo "$expectations expectations, $unmet unmet"
-  ((expectations > 0 && unmet == 0))
+  echo "$assertions assertions, $failures failed"
+  ((assertions > 0 && failures == 0))
 }

@@ -1,6 +1,6 @@
-// A program of a user's: a purchase over two databases, and errors that come out of the library.
+// An application that links the SDK: commits a purchase across two databases, and catches the library's exceptions.
 //
-//   shop FOLDER     the coordinator is where VOW_COORDINATORS says
+//   shop DIRECTORY     the coordinator's address comes from the environment
 #include <cstdio>
 #include <cstdlib>
 #include <stdexcept>
@@ -13,37 +13,37 @@
 
 namespace {
 
-void expect(bool is_so, const char* what) {
-  if (is_so) return;
-  std::fprintf(stderr, "shop: it should be so: %s\n", what);
+void expect(bool condition, const char* description) {
+  if (condition) return;
+  std::fprintf(stderr, "shop: assertion failed: %s\n", description);
   std::exit(1);
 }
 
-void execute(sqlite3* in, const std::string& statement) {
-  char* why = nullptr;
-  if (sqlite3_exec(in, statement.c_str(), nullptr, nullptr, &why) == SQLITE_OK) return;
-  std::fprintf(stderr, "shop: %s: %s\n", statement.c_str(), why);
+void execute(sqlite3* db, const std::string& statement) {
+  char* message = nullptr;
+  if (sqlite3_exec(db, statement.c_str(), nullptr, nullptr, &message) == SQLITE_OK) return;
+  std::fprintf(stderr, "shop: %s: %s\n", statement.c_str(), message);
   std::exit(1);
 }
 
-// A database with one row; what is left there is read by a connection that knows nothing of Vow.
-class shelf {
+// A database with one row, which is read through a plain SQLite connection.
+class StockDatabase {
  public:
-  explicit shelf(std::string path) : path_(std::move(path)) {
-    on_its_own(
-        "CREATE TABLE stock(item TEXT PRIMARY KEY, left INTEGER); INSERT INTO stock VALUES('tea', 10)");
+  explicit StockDatabase(std::string path) : path_(std::move(path)) {
+    execute_directly(
+        "CREATE TABLE stock(item TEXT PRIMARY KEY, quantity INTEGER); INSERT INTO stock VALUES('tea', 10)");
   }
   [[nodiscard]] const std::string& path() const { return path_; }
-  [[nodiscard]] int left() const {
+  [[nodiscard]] int quantity() const {
     sqlite3* db = open();
-    sqlite3_stmt* read = nullptr;
-    expect(sqlite3_prepare_v2(db, "SELECT left FROM stock", -1, &read, nullptr) == SQLITE_OK,
-           "stock is read");
-    expect(sqlite3_step(read) == SQLITE_ROW, "there is a row");
-    const int left = sqlite3_column_int(read, 0);
-    sqlite3_finalize(read);
+    sqlite3_stmt* query = nullptr;
+    expect(sqlite3_prepare_v2(db, "SELECT quantity FROM stock", -1, &query, nullptr) == SQLITE_OK,
+           "the query is valid");
+    expect(sqlite3_step(query) == SQLITE_ROW, "the row exists");
+    const int quantity = sqlite3_column_int(query, 0);
+    sqlite3_finalize(query);
     sqlite3_close(db);
-    return left;
+    return quantity;
   }
 
  private:
@@ -52,7 +52,7 @@ class shelf {
     expect(sqlite3_open(path_.c_str(), &db) == SQLITE_OK, "the database opens");
     return db;
   }
-  void on_its_own(const std::string& statement) const {
+  void execute_directly(const std::string& statement) const {
     sqlite3* db = open();
     execute(db, statement);
     sqlite3_close(db);
@@ -61,48 +61,48 @@ class shelf {
   std::string path_;
 };
 
-void buy(vow::tx& in, vow::sqlite::resource& from, int count) {
-  execute(from.enlist(in), "UPDATE stock SET left = left - " + std::to_string(count));
+void buy(vow::tx& tx, vow::sqlite::resource& from, int count) {
+  execute(from.enlist(tx), "UPDATE stock SET quantity = quantity - " + std::to_string(count));
 }
 
-// The error's dynamic type is the same type on both sides of the library's border.
-void catches_what_the_library_throws(vow::client& client, const std::string& path) {
+// An exception must have the same dynamic type inside and outside the library.
+void check_exception_types(vow::client& client, const std::string& path) {
   try {
     const vow::sqlite::resource nameless(client, "", path);
-    expect(false, "a resource without a name is refused");
-  } catch (const std::exception& why) {
-    expect(typeid(why) == typeid(vow::misuse), "the refusal is a vow::misuse");
-    const auto* const known = dynamic_cast<const vow::error*>(&why);
-    expect(known != nullptr && known->code().starts_with("VOW-"), "the refusal has a code");
+    expect(false, "a resource without a name is rejected");
+  } catch (const std::exception& exception) {
+    expect(typeid(exception) == typeid(vow::misuse), "the exception is a vow::misuse");
+    const auto* const error = dynamic_cast<const vow::error*>(&exception);
+    expect(error != nullptr && error->code().starts_with("VOW-"), "the exception has a code");
   }
 }
 
 }  // namespace
 
 int main(int, char** arguments) {
-  const std::string folder = arguments[1];
-  const shelf here(folder + "/here.db");
-  const shelf there(folder + "/there.db");
+  const std::string directory = arguments[1];
+  const StockDatabase east_db(directory + "/east.db");
+  const StockDatabase west_db(directory + "/west.db");
   vow::client client;
-  vow::sqlite::resource nearby(client, "nearby", here.path());
-  vow::sqlite::resource afar(client, "afar", there.path());
+  vow::sqlite::resource east(client, "east", east_db.path());
+  vow::sqlite::resource west(client, "west", west_db.path());
 
   const auto xid = client.run("buy", [&](vow::tx& tx) {
-    buy(tx, nearby, 1);
-    buy(tx, afar, 2);
+    buy(tx, east, 1);
+    buy(tx, west, 2);
     return tx.xid();
   });
   expect(client.wait(xid, std::chrono::seconds(10)) == vow::outcome::committed, "the purchase is committed");
-  expect(here.left() == 9 && there.left() == 8, "both databases have it");
+  expect(east_db.quantity() == 9 && west_db.quantity() == 8, "both databases are updated");
 
-  // Errors of ours pass through the library as they are.
-  const auto refused = client.try_run("change of mind", {.retry = vow::retry::never()}, [&](vow::tx& tx) {
-    buy(tx, nearby, 5);
-    throw vow::rolled_back({.code = "SHOP-1", .what = "too dear", .hint = "", .xid = tx.xid()});
+  // The application's exceptions pass through the library unchanged.
+  const auto result = client.try_run("cancelled purchase", {.retry = vow::retry::never()}, [&](vow::tx& tx) {
+    buy(tx, east, 5);
+    throw vow::rolled_back({.code = "SHOP-1", .what = "too expensive", .hint = "", .xid = tx.xid()});
   });
-  expect(!refused && refused.error().code() == "SHOP-1", "what the function throws comes back");
-  expect(here.left() == 9, "nothing is left of it");
+  expect(!result && result.error().code() == "SHOP-1", "try_run returns the body's exception");
+  expect(east_db.quantity() == 9, "the purchase is rolled back");
 
-  catches_what_the_library_throws(client, here.path());
-  std::puts("shop: as it should be");
+  check_exception_types(client, east_db.path());
+  std::puts("shop: ok");
 }

@@ -1,94 +1,99 @@
 # shellcheck shell=bash
-# Planting small mistakes and seeing whether tests notice them. universalmutator, from PyPI, makes them. What is asked
-# for stands in the variables of the verb: files, since, seed, minutes.
+# Mutation testing with universalmutator from PyPI. The parameters are variables of the mutate command: files, since,
+# seed and minutes.
 # shellcheck disable=SC2154
 
-mutation_folder=$PWD/build/mutate
-per_file=20
+mutation_dir=$PWD/build/mutate
+max_mutants_per_file=20
 
-# The folder of tests that has the name of a source's folder.
-tests_near() { # FILE
+# Prints the test directory for a source file: its mirror under tests/, or the nearest parent that defines tests.
+# Fails if there is none.
+test_dir_of() { # FILE
+  local dir
   case $1 in
-    participant-sdk/*) echo "tests/sdk/$(basename "$(dirname "$1")")" ;;
-    *) echo "tests/$(basename "$(dirname "$1")")" ;;
+    participant-sdk/*) dir=tests/sdk/${1#*/} ;;
+    coordinator/common/net/*) dir=tests/common/rpc ;;
+    *) dir=tests/${1#coordinator/} ;;
   esac
+  while [ "$dir" != tests ] && [ ! -f "$dir/CMakeLists.txt" ]; do dir=${dir%/*}; done
+  [ "$dir" != tests ] && echo "$dir"
 }
 
 install_mutator() {
-  [ -x "$mutation_folder/python/bin/mutate" ] && return
-  mkdir -p "$mutation_folder"
-  quietly "making a place for Python's packages" "$mutation_folder/install.log" \
-    python3 -m venv "$mutation_folder/python" || exit 1
-  quietly "installing universalmutator" "$mutation_folder/install.log" \
-    "$mutation_folder/python/bin/pip" install universalmutator || exit 1
+  [ -x "$mutation_dir/python/bin/mutate" ] && return
+  mkdir -p "$mutation_dir"
+  run_logged "creating a Python virtual environment" "$mutation_dir/install.log" \
+    python3 -m venv "$mutation_dir/python" || exit 1
+  run_logged "installing universalmutator" "$mutation_dir/install.log" \
+    "$mutation_dir/python/bin/pip" install universalmutator || exit 1
 }
 
-# One copy for each processor; files are dealt out among them, and their mistakes tried in turn until time is over.
+# Distributes the files among workers, each with its own copy of the tree, which test mutants until the deadline.
 mutate_all() {
-  local workers each running=() failed=0
+  local workers worker pid running=() failed=0
   workers=$(build_jobs)
   ((workers <= ${#files[@]})) || workers=${#files[@]}
   deadline=$((SECONDS + minutes * 60))
-  for ((each = 0; each < workers; ++each)); do
-    mutate_in_copy "$each" "$workers" &
+  for ((worker = 0; worker < workers; ++worker)); do
+    mutate_in_copy "$worker" "$workers" &
     running+=($!)
   done
-  for each in "${running[@]}"; do wait "$each" || failed=1; done
+  for pid in "${running[@]}"; do wait "$pid" || failed=1; done
   return "$failed"
 }
 
-mutate_in_copy() { # NUMBER COPIES
-  local copy=$mutation_folder/$1 i
+mutate_in_copy() { # WORKER WORKERS
+  local copy=$mutation_dir/$1 i
   make_copy "$copy" || return 1
   for ((i = $1; i < ${#files[@]}; i += $2)); do
-    # What is left of the time is shared among the files that are left.
+    # Divide the remaining time among the remaining files.
     mutate_file "$copy" "${files[i]}" $(((deadline - SECONDS) / ((${#files[@]} - i + $2 - 1) / $2))) || return 1
   done
 }
 
-# What is tracked, and what is new and not ignored; builds stay from one time to the next.
-# All files get a new time, or the last mistake of the time before would stay compiled.
+# Copies all files that Git does not ignore, and keeps the copy's build directory between runs. Timestamps are reset so
+# that the last mutant of the previous run does not stay compiled in.
 make_copy() { # COPY
   mkdir -p "$1"
   find "$1" -mindepth 1 -maxdepth 1 ! -name build -exec rm -rf {} +
   git ls-files -z --cached --others --exclude-standard | tar --null --files-from - --ignore-failed-read -c 2>/dev/null | tar -x --touch -C "$1"
-  quietly "configuring a copy" "$1/configure.log" cmake -S "$1" --preset release
+  run_logged "configuring a copy" "$1/configure.log" cmake -S "$1" --preset release
 }
 
 mutate_file() { # COPY FILE SECONDS
-  local copy=$1 file=$2 until=$((SECONDS + $3)) tests mutants lines=() from tried=0 missed=() mutant as_it_is limit
-  local left_out='^(slow|full)$'
-  tests=$(tests_near "$file")
+  local copy=$1 file=$2 until=$((SECONDS + $3)) tests mutants lines=() from tested=0 survivors=() mutant original_checksum limit
+  local excluded_labels='^(slow|full)$'
+  tests=$(test_dir_of "$file")
   mutants=$copy/mutants
   rm -rf "$mutants" && mkdir "$mutants"
   if [ -n "$since" ]; then
     new_lines "$file" >"$copy/lines"
     lines=(--lines "$copy/lines")
   fi
-  (cd "$copy" && "$mutation_folder/python/bin/mutate" "$file" --noCheck --mutantDir mutants "${lines[@]}") >"$copy/mutate.log" 2>&1 ||
+  (cd "$copy" && "$mutation_dir/python/bin/mutate" "$file" --noCheck --mutantDir mutants "${lines[@]}") >"$copy/mutate.log" 2>&1 ||
     { tail "$copy/mutate.log" >&2 && return 1; }
 
-  build_tests_of "$copy" "$tests" || { complain "$tests does not build: see $copy/build.log" && return 1; }
-  # Tests of the adapters are all slow: they need servers.
-  ! ctest --test-dir "$copy/build/release/$tests" --label-exclude "$left_out" --show-only | grep -q 'Total Tests: 0' || left_out='^full$'
+  build_tests_of "$copy" "$tests" || { error "$tests does not build: see $copy/build.log" && return 1; }
+  # Include slow tests if there are no others, as for the adapters that need database servers.
+  ! ctest --test-dir "$copy/build/release/$tests" --label-exclude "$excluded_labels" --show-only | grep -q 'Total Tests: 0' || excluded_labels='^full$'
   from=$SECONDS
-  if ! try_tests "$copy" "$tests" 600; then
-    complain "$tests fails as it is: see $copy/try.log"
+  if ! tests_pass "$copy" "$tests" 600; then
+    error "$tests fails without a mutation: see $copy/test.log"
     return 1
   fi
   limit=$((2 * (SECONDS - from) + 10))
-  as_it_is=$(programs_of "$copy" "$tests")
-  # The last one must still have time to be compiled and tested.
-  while read -r mutant && ((tried < per_file && SECONDS < until && SECONDS + 20 + limit < deadline)); do
+  original_checksum=$(checksum_of_tests "$copy" "$tests")
+  # Start a mutant only if there is time to compile and test it.
+  while read -r mutant && ((tested < max_mutants_per_file && SECONDS < until && SECONDS + 20 + limit < deadline)); do
     cp "$mutant" "$copy/$file"
     build_tests_of "$copy" "$tests" || continue
-    [ "$(programs_of "$copy" "$tests")" != "$as_it_is" ] || continue
-    tried=$((tried + 1))
-    ! try_tests "$copy" "$tests" "$limit" || missed+=("$(changed_line "$PWD/$file" "$mutant")")
+    [ "$(checksum_of_tests "$copy" "$tests")" != "$original_checksum" ] || continue
+    tested=$((tested + 1))
+    ! tests_pass "$copy" "$tests" "$limit" || survivors+=("$(changed_line "$PWD/$file" "$mutant")")
   done < <(find "$mutants" -type f | sort -V | shuffled "$seed")
   cp "$PWD/$file" "$copy/$file"
-  printf '%s: %d mistakes, %d not noticed by %s\n' "$file" "$tried" "${#missed[@]}" "$tests"
-  ((${#missed[@]} == 0)) || printf '  %s\n' "${missed[@]}"
+  printf '%s: %d mutants, %d survived %s\n' "$file" "$tested" "${#survivors[@]}" "$tests"
+  ((${#survivors[@]} == 0)) || printf '  %s\n' "${survivors[@]}"
 }
 
 shuffled() { # SEED, lines on standard input
@@ -106,9 +111,9 @@ new_lines() { # FILE
 }
 
 build_tests_of() { ninja -C "$1/build/release" "$2/all" &>"$1/build.log" </dev/null; } # COPY TESTS
-programs_of() { find "$1/build/release/$2" -name '*_test' -type f -exec sha256sum {} + | sort | sha256sum; } # COPY TESTS
-# A mistake may make a test run for ever: ctest ends it then.
-try_tests() { # COPY TESTS SECONDS
+checksum_of_tests() { find "$1/build/release/$2" -name '*_test' -type f -exec sha256sum {} + | sort | sha256sum; } # COPY TESTS
+# A mutant may hang, so the tests have a timeout.
+tests_pass() { # COPY TESTS SECONDS
   build_tests_of "$1" "$2" &&
-    GTEST_FAIL_FAST=1 ctest --parallel 3 --timeout "$3" --test-dir "$1/build/release/$2" --label-exclude "$left_out" --stop-on-failure --no-tests=error &>"$1/try.log" </dev/null
+    GTEST_FAIL_FAST=1 ctest --parallel 3 --timeout "$3" --test-dir "$1/build/release/$2" --label-exclude "$excluded_labels" --stop-on-failure --no-tests=error &>"$1/test.log" </dev/null
 }

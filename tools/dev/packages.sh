@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# The Debian packages that each verb needs, and their installation, which asks nothing.
+# The Debian packages that each command needs, and their non-interactive installation.
 
-packages_of() { # VERB
+packages_of() { # COMMAND
   local build=(
     g++ cmake ninja-build ccache mold pkg-config python3
     libfmt-dev libsqlite3-dev libxxhash-dev
@@ -10,39 +10,44 @@ packages_of() { # VERB
     libpqxx-dev libmariadb-dev
     libgtest-dev libgmock-dev librapidcheck-dev libbenchmark-dev libnghttp2-dev curl
   )
-  # Tests start servers of their own.
+  # Tests start private database servers.
   local databases=(postgresql mariadb-server sqlite3)
   case $1 in
     build | sim | cluster) echo "${build[@]}" ;;
     image) echo docker.io ;;
     compose-test) echo docker.io docker-compose curl sqlite3 ;;
-    # The first program makes its databases with sqlite3.
+    # The README's example creates its databases with sqlite3.
     install) echo "${build[@]}" sqlite3 ;;
     demo) echo "${build[@]}" sqlite3 ;;
     demo_with_servers) echo "${build[@]}" "${databases[@]}" ;;
-    # What the guide builds, it builds with make.
+    # The guide's CMake projects use make.
     test) echo "${build[@]}" "${databases[@]}" make ;;
     console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter ;;
     npm) echo npm ;;
     bench) echo "${build[@]}" "${databases[@]}" ;;
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;
-    lint) echo "${build[@]}" clang-14 clang-format-14 clang-tidy-14 shellcheck ;;
-    format) echo clang-format-14 ;;
+    # Each check of these commands installs only its own tools, so that CI does not need Clang.
+    lint | nightly) ;;
+    lint_layering) echo python3 ;;
+    format | lint_format) echo clang-format-14 ;;
+    lint_shell) echo shellcheck ;;
+    clang | lint_headers) echo "${build[@]}" clang-14 ;;
+    lint_tidy) echo "${build[@]}" clang-14 clang-tidy-14 ;;
     docs) echo doxygen ;;
-    *) die "tools/dev/packages.sh does not know what '$1' needs" ;;
+    *) die "tools/dev/packages.sh has no package list for '$1'" ;;
   esac
 }
 
-need_packages_of() { # VERB
-  local names wanted missing
+need_packages_of() { # COMMAND
+  local names required missing
   names=$(packages_of "$1")
-  read -ra wanted <<<"$names"
+  read -ra required <<<"$names"
   if ! command -v dpkg-query >/dev/null; then
-    say "not a Debian system: nothing is installed here; needed are (Debian's names): ${wanted[*]}"
+    info "not a Debian system; install the equivalents of these packages manually: ${required[*]}"
     return
   fi
-  mapfile -t missing < <(missing_packages "${wanted[@]}")
+  mapfile -t missing < <(missing_packages "${required[@]}")
   ((${#missing[@]} == 0)) || install_packages "${missing[@]}"
 }
 
@@ -55,18 +60,18 @@ missing_packages() { # PACKAGE...
 install_packages() { # PACKAGE...
   local log
   log=$(mktemp "${TMPDIR:-/tmp}/vow-install.XXXXXX")
-  say "installing $# packages: $*"
-  # The second attempt has fresh package lists: a bare container has none, an old machine outdated ones.
+  info "installing $# packages: $*"
+  # Retry with updated package lists: a bare container has none, and an old machine has outdated ones.
   if ! apt_get install "$@" >>"$log" 2>&1 && ! { apt_get update && apt_get install "$@"; } >>"$log" 2>&1; then
     tail -n 20 "$log" >&2
-    die "the packages could not be installed (all apt said is in $log). By hand, as root: apt-get install $*"
+    die "cannot install the packages (apt's output is in $log). Run as root: apt-get install $*"
   fi
   rm -f "$log"
 }
 
 apt_get() { # install|update [PACKAGE...]
-  local as_root=() how=(-y -o DPkg::Lock::Timeout=120)
+  local as_root=() options=(-y -o DPkg::Lock::Timeout=120)
   ((EUID == 0)) || as_root=(sudo -n)
-  [ "$1" = update ] || how+=(--no-install-recommends)
-  "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get "$1" "${how[@]}" "${@:2}" </dev/null
+  [ "$1" = update ] || options+=(--no-install-recommends)
+  "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get "$1" "${options[@]}" "${@:2}" </dev/null
 }

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# Configuring and building the presets of CMakePresets.json, each in build/PRESET.
+# Configures and builds the presets of CMakePresets.json, each in build/PRESET.
 
-# A compiler takes up to 1.5 GB; more jobs than memory has room for end in swapping or in the kernel killing them.
+# Prints the number of parallel jobs. A compiler process needs up to 1.5 GB, so memory may be the limit.
 build_jobs() {
   local memory limit jobs
   memory=$(sed -n 's/^MemAvailable: *\([0-9]*\) kB/\1/p' /proc/meminfo)
@@ -12,13 +12,13 @@ build_jobs() {
   echo $((jobs > 0 ? jobs : 1))
 }
 
-# Later changes of the CMake files are found by the build itself; those of the presets are not.
+# Ninja reconfigures after changes to CMake files, but not after changes to the presets.
 configure() { # PRESET
   local build=build/$1
   [ "$build/build.ninja" -nt CMakePresets.json ] && return
   mkdir -p "$build"
-  say "configuring $1"
-  quietly "configuring $1" "$build/configure.log" cmake --preset "$1"
+  info "configuring $1"
+  run_logged "configuring $1" "$build/configure.log" cmake --preset "$1"
 }
 
 build() { # PRESET [TARGET...]

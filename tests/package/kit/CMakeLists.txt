@@ -1,4 +1,4 @@
-# A test of a user's, without a coordinator of its own.
+# An application's test that uses the test kit instead of a separate coordinator.
 cmake_minimum_required(VERSION 3.25)
 project(kit LANGUAGES CXX)
 

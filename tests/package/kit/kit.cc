@@ -1,6 +1,6 @@
-// A service that dies once its work is prepared, and the next one, which ends what that left.
+// Uses the test kit: a service crashes after preparing a branch, and its successor recovers the branch.
 //
-//   kit FOLDER
+//   kit DIRECTORY
 #include <cstdio>
 #include <string>
 
@@ -11,27 +11,28 @@
 
 namespace {
 
-void execute(sqlite3* in, const char* statement) { sqlite3_exec(in, statement, nullptr, nullptr, nullptr); }
+void execute(sqlite3* db, const char* statement) { sqlite3_exec(db, statement, nullptr, nullptr, nullptr); }
 
-void make_database(const std::string& path) {
+void create_database(const std::string& path) {
   sqlite3* db = nullptr;
   sqlite3_open(path.c_str(), &db);
-  execute(db, "CREATE TABLE account(id INTEGER PRIMARY KEY, coins INTEGER)");
+  execute(db, "CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER)");
   sqlite3_close(db);
 }
 
-bool dies_prepared(vow::testing::cluster& cluster, const std::string& one, const std::string& other) {
+bool crashes_after_prepare(vow::testing::cluster& cluster, const std::string& accounts_path,
+                           const std::string& savings_path) {
   vow::client client(cluster.options("bank"));
-  vow::sqlite::resource accounts(client, "accounts", one);
-  vow::sqlite::resource savings(client, "savings", other);
+  vow::sqlite::resource accounts(client, "accounts", accounts_path);
+  vow::sqlite::resource savings(client, "savings", savings_path);
   cluster.crash_after(vow::testing::step::prepare);
   try {
     client.run("open", [&](vow::tx& tx) {
       execute(accounts.enlist(tx), "INSERT INTO account VALUES(1, 10)");
       execute(savings.enlist(tx), "INSERT INTO account VALUES(1, 10)");
     });
-  } catch (const vow::testing::crashed& dead) {
-    return dead.at == vow::testing::step::prepare;
+  } catch (const vow::testing::crashed& crash) {
+    return crash.at == vow::testing::step::prepare;
   }
   return false;
 }
@@ -39,15 +40,15 @@ bool dies_prepared(vow::testing::cluster& cluster, const std::string& one, const
 }  // namespace
 
 int main(int, char** arguments) {
-  const std::string one = std::string(arguments[1]) + "/accounts.db";
-  const std::string other = std::string(arguments[1]) + "/savings.db";
-  make_database(one);
-  make_database(other);
+  const std::string accounts_path = std::string(arguments[1]) + "/accounts.db";
+  const std::string savings_path = std::string(arguments[1]) + "/savings.db";
+  create_database(accounts_path);
+  create_database(savings_path);
   vow::testing::cluster cluster;
-  if (!dies_prepared(cluster, one, other)) return 1;
-  vow::client next(cluster.options("bank"));
-  vow::sqlite::resource accounts(next, "accounts", one);
-  vow::sqlite::resource savings(next, "savings", other);
+  if (!crashes_after_prepare(cluster, accounts_path, savings_path)) return 1;
+  vow::client successor(cluster.options("bank"));
+  vow::sqlite::resource accounts(successor, "accounts", accounts_path);
+  vow::sqlite::resource savings(successor, "savings", savings_path);
   cluster.settle();
-  std::puts("kit: as it should be");
+  std::puts("kit: ok");
 }

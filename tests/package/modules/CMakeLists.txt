@@ -1,4 +1,4 @@
-# A program with all the modules that speak to servers: that it links is what is tried.
+# Verifies that a program links with all modules that connect to servers.
 cmake_minimum_required(VERSION 3.25)
 project(modules LANGUAGES CXX)
 

@@ -1,4 +1,4 @@
-// Names the modules that speak to servers, and meets none: each says in our words that it cannot be reached.
+// Uses each module that connects to a server while no server is running. Each must throw a vow::error.
 #include <cstdio>
 #include <functional>
 #include <memory>
@@ -14,41 +14,41 @@
 
 namespace {
 
-bool is_refused(const std::function<void()>& meet) {
+bool throws_vow_error(const std::function<void()>& use) {
   try {
-    meet();
+    use();
     return false;
-  } catch (const vow::error& why) {
-    std::puts(why.what());
+  } catch (const vow::error& error) {
+    std::puts(error.what());
     return true;
   }
 }
 
-void meet_postgres(vow::client& client) {
-  const auto connect = [] { return std::make_unique<pqxx::connection>("host=/nowhere user=nobody"); };
+void use_postgres(vow::client& client) {
+  const auto connect = [] { return std::make_unique<pqxx::connection>("host=/nowhere user=test"); };
   vow::postgres::resource orders(client, "orders", connect);
   client.run("never", [&](vow::tx& tx) { orders.enlist(tx).exec("select 1"); });
 }
 
-void meet_mysql(vow::client& client) {
-  const vow::mysql::parameters where{.socket = "/nowhere", .user = "nobody"};
-  vow::mysql::resource money(client, "money", vow::mysql::connect_to(where));
-  client.run("never", [&](vow::tx& tx) { vow::mysql::run(money.enlist(tx), "SELECT 1"); });
+void use_mysql(vow::client& client) {
+  const vow::mysql::parameters parameters{.socket = "/nowhere", .user = "test"};
+  vow::mysql::resource payments(client, "payments", vow::mysql::connect_to(parameters));
+  client.run("never", [&](vow::tx& tx) { vow::mysql::run(payments.enlist(tx), "SELECT 1"); });
 }
 
-void meet_by_http(vow::client& client) {
-  Poco::Net::HTTPClientSession nobody("127.0.0.1", 1);
+void use_http(vow::client& client) {
+  Poco::Net::HTTPClientSession unreachable("127.0.0.1", 1);
   client.run("never", {.retry = vow::retry::never()}, [&](vow::tx& tx) {
-    vow::poco::send(tx, nobody, Poco::Net::HTTPRequest(Poco::Net::HTTPRequest::HTTP_GET, "/"));
+    vow::poco::send(tx, unreachable, Poco::Net::HTTPRequest(Poco::Net::HTTPRequest::HTTP_GET, "/"));
   });
 }
 
-void meet_by_thrift(vow::client& client) {
+void use_thrift(vow::client& client) {
   using apache::thrift::protocol::TBinaryProtocol;
   using apache::thrift::transport::TBufferedTransport;
   using apache::thrift::transport::TSocket;
-  const auto nobody = std::make_shared<TBufferedTransport>(std::make_shared<TSocket>("127.0.0.1", 1));
-  PaymentsClient payments(std::make_shared<TBinaryProtocol>(nobody));
+  const auto unreachable = std::make_shared<TBufferedTransport>(std::make_shared<TSocket>("127.0.0.1", 1));
+  PaymentsClient payments(std::make_shared<TBinaryProtocol>(unreachable));
   client.run("never", {.retry = vow::retry::never()},
              [&](vow::tx& tx) { vow::thrift::call(tx, payments, &PaymentsClient::pay, PayRequest()); });
 }
@@ -57,8 +57,8 @@ void meet_by_thrift(vow::client& client) {
 
 int main() {
   vow::client client;
-  bool all = true;
-  for (const auto meet : {meet_postgres, meet_mysql, meet_by_http, meet_by_thrift})
-    all = is_refused([&] { meet(client); }) && all;
-  return all ? 0 : 1;
+  bool ok = true;
+  for (const auto use : {use_postgres, use_mysql, use_http, use_thrift})
+    ok = throws_vow_error([&] { use(client); }) && ok;
+  return ok ? 0 : 1;
 }

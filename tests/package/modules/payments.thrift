@@ -1,5 +1,5 @@
 include "vow.thrift"
 
 struct PayRequest { 1: required vow.Context vow }
-struct PayAnswer { 1: required vow.Branches vow }
-service Payments { PayAnswer pay(1: PayRequest request) throws (1: vow.NotDone not_done) }
+struct PayResponse { 1: required vow.Branches vow }
+service Payments { PayResponse pay(1: PayRequest request) throws (1: vow.NotDone not_done) }

@@ -1,9 +1,11 @@
 # shellcheck shell=bash
 # ./dev bench [NAME...] [--seconds S] [--json FILE]
-# Measures the named benchmarks, or all; the last line of each is one JSON object.
+# Runs the named benchmarks, or all of them.
 #
-#   --seconds S   how long each one measures
-#   --json FILE   writes that object to FILE as well; an array of them unless exactly one benchmark is named
+#   --seconds S   duration of each measurement
+#   --json FILE   also write the results to FILE: an object if exactly one benchmark is named, otherwise an array
+#
+# The last line of each benchmark's output is its result as a JSON object.
 
 names=() options=() json=''
 while [ $# -gt 0 ]; do
@@ -13,7 +15,7 @@ while [ $# -gt 0 ]; do
       if [ "$1" = --json ]; then json=$2; else options=(--seconds "$2"); fi
       shift
       ;;
-    -*) usage_error "bench takes --seconds S and --json FILE, not '$1'" ;;
+    -*) usage_error "unknown option '$1' for bench" ;;
     *) names+=("$1") ;;
   esac
   shift
@@ -22,23 +24,23 @@ done
 need_packages_of bench
 configure release
 mapfile -t known < <(cmake --build --preset release --target help | sed -n 's/^bench_\([a-z0-9_]*\): phony$/\1/p')
-((${#known[@]} > 0)) || die "bench/ has no benchmark yet"
+((${#known[@]} > 0)) || die "found no benchmark targets"
 for name in "${names[@]}"; do
-  [[ " ${known[*]} " == *" $name "* ]] || usage_error "there is no benchmark '$name'; there are: ${known[*]}"
+  [[ " ${known[*]} " == *" $name "* ]] || usage_error "unknown benchmark '$name'; choose from: ${known[*]}"
 done
 
 as_array=true
 if ((${#names[@]} == 0)); then names=("${known[@]}"); elif ((${#names[@]} == 1)); then as_array=false; fi
 [[ " ${names[*]} " != *" locks "* ]] || need_packages_of bench_locks
-build release "${names[@]/#/bench_}" || die "the benchmarks could not be built: the compiler's words are above"
+build release "${names[@]/#/bench_}" || die "cannot build the benchmarks; see the errors above"
 
 results=()
 for name in "${names[@]}"; do
-  say "bench $name"
-  printed=build/release/bench/$name.out
-  "build/release/bench/bench_$name" "${options[@]}" | tee "$printed" || die "bench $name failed"
-  results+=("$(tail -n 1 "$printed")")
-  [[ ${results[-1]} == '{'*'}' ]] || die "the last line of bench $name is no JSON object: ${results[-1]}"
+  info "bench $name"
+  output=build/release/bench/$name.out
+  "build/release/bench/bench_$name" "${options[@]}" | tee "$output" || die "bench $name failed"
+  results+=("$(tail -n 1 "$output")")
+  [[ ${results[-1]} == '{'*'}' ]] || die "the last line of bench $name is not a JSON object: ${results[-1]}"
 done
 
 if [ -n "$json" ]; then

@@ -1,14 +1,14 @@
 # shellcheck shell=bash
-# ./dev build [debug|release|asan|tsan]
-# Builds one preset into build/PRESET; release if none is named.
+# ./dev build [debug|release|asan|tsan|clang]
+# Builds one preset into build/PRESET; the default is release.
 
 preset=${1:-release}
 [ $# -le 1 ] || usage_error "build takes one preset, not '$*'"
 case $preset in
-  debug | release | asan | tsan) ;;
-  *) usage_error "there is no preset '$preset': debug, release, asan and tsan are known" ;;
+  debug | release | asan | tsan) need_packages_of build ;;
+  clang) need_packages_of clang ;;
+  *) usage_error "unknown preset '$preset'; choose from: debug release asan tsan clang" ;;
 esac
 
-need_packages_of build
-build "$preset" || die "the $preset build failed: the compiler's words are above"
-done_with "built $preset into build/$preset" "./dev test"
+build "$preset" || die "the $preset build failed; see the errors above"
+report_success "built $preset into build/$preset" "./dev test"

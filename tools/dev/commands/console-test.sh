@@ -1,13 +1,13 @@
 # shellcheck shell=bash
 # ./dev console-test [--full] [--filter TEXT] [--pictures]
-# Tests the console in Chromium, before real nodes, services and databases that fail.
+# Tests the web console in Chromium against real nodes, services and databases, with injected failures.
 #
-#   --full         also measures: each page with 100,000 open transactions and a million in the history, and the move
-#                  to another node. It needs a quiet machine
-#   --filter TEXT  runs only the tests whose name has this text
-#   --pictures     renews the pictures in docs/pictures
+#   --full         also time each page with 100,000 open transactions and a million in the history, and the failover
+#                  to another node; needs an idle machine
+#   --filter TEXT  run only the tests whose name contains TEXT
+#   --pictures     update the screenshots in docs/pictures
 #
-# Pictures of all pages are in build/console afterwards.
+# Screenshots of all pages are written to build/console.
 
 filter=() pictures=''
 while [ $# -gt 0 ]; do
@@ -15,11 +15,11 @@ while [ $# -gt 0 ]; do
     --full) export VOW_FULL=1 ;;
     --pictures) pictures=1 ;;
     --filter)
-      [ $# -ge 2 ] || usage_error "--filter needs a text"
+      [ $# -ge 2 ] || usage_error "--filter needs a value"
       filter+=(-k "$2")
       shift
       ;;
-    *) usage_error "console-test takes --full, --pictures and --filter TEXT, not '$1'" ;;
+    *) usage_error "unknown option '$1' for console-test" ;;
   esac
   shift
 done
@@ -29,12 +29,12 @@ mkdir -p build/console
 if [ ! -f build/console/package/axe.min.js ]; then
   command -v npm >/dev/null || need_packages_of npm
   (cd build/console && tar -xf "$(npm pack --loglevel error axe-core@4.10.3)" package/axe.min.js) ||
-    die "the accessibility checker axe-core could not be fetched: npm's words are above"
+    die "cannot download the accessibility checker axe-core; see the errors above"
 fi
-build release console_service demo || die "the tests could not be built: the compiler's words are above"
-# Debian's Selenium is for Debian's Python, whichever other one comes first in PATH.
-command -p python3 -B tests/api/console/console_test.py "${filter[@]}" || die "not all of it held: see above"
+build release console_service demo || die "cannot build the console tests; see the errors above"
+# Debian's Selenium package needs Debian's Python, which may not be the first one in PATH.
+command -p python3 -B tests/api/console/console_test.py "${filter[@]}" || die "the console tests failed; see the output above"
 if [ -n "$pictures" ]; then
-  for each in docs/pictures/*.png; do cp "build/console/${each##*/}" "$each"; done
+  for picture in docs/pictures/*.png; do cp "build/console/${picture##*/}" "$picture"; done
 fi
-done_with "the console is tested" "./dev demo --watch"
+report_success "the console tests passed" "./dev demo --watch"

@@ -1,43 +1,43 @@
 # shellcheck shell=bash
 # ./dev demo [--db sqlite|postgres|mariadb|mysql|mixed] [--without-vow] [--charges xa|reservations] [--seed S] [--watch|--keep|--runs N] [--json FILE]
-# Tells a story: a shop of three services takes orders, and what can die dies; then all databases are audited.
+# Runs a shop of three services while killing services and coordinators, then audits all databases.
 #
-#   --db KIND        sqlite, which needs nothing; postgres, mariadb or mysql, whose servers it starts itself; mixed: one of
-#                    each but mysql
-#   --without-vow    tells it without Vow first, with the same deaths, and shows what is missing then, side by side
-#   --charges HOW    xa: accounts are locked until a transaction ends; reservations: coins are put aside (tcc)
-#   --seed S         the moments at which processes die; else they are drawn
-#   --watch          the shop goes on selling, and you kill and start its processes on a page, beside the console; Ctrl-C
-#                    ends it and reads the books
-#   --keep           leaves everything running until Ctrl-C, to be looked at
-#   --runs N         tells it N times, on each kind of database in turn unless --db names one; what it found is read again by
-#                    psql, mariadb and sqlite3
-#   --json FILE      the last line, which is one JSON object, also there
+#   --db KIND        sqlite (default); postgres, mariadb or mysql, on private servers; or mixed: SQLite, PostgreSQL and
+#                    MariaDB together
+#   --without-vow    first run the shop without Vow, with the same crashes, and compare the results
+#   --charges MODE   xa locks an account until the transaction finishes; reservations reserves the amount (TCC)
+#   --seed S         seed of the crash schedule; random by default
+#   --watch          keep the shop running, with a web page for killing and restarting its processes; Ctrl-C stops it
+#                    and runs the audit
+#   --keep           leave all processes running for inspection until Ctrl-C
+#   --runs N         run N times, rotating through the databases unless --db is given, and verify each result with psql,
+#                    mariadb and sqlite3
+#   --json FILE      also write the last line of output, a JSON object, to FILE
 #
-# Databases and logs of the last run are in .demo. It ends with 0 only if all that it shows held.
+# The databases and logs of the last run are in .demo. The exit status is 0 only if all checks passed.
 
 # shellcheck source=tools/dev/mysql.sh
 source tools/dev/mysql.sh
 
-words=()
+arguments=()
 database='' runs=''
 while [ $# -gt 0 ]; do
   case $1 in
     --db | --charges | --seed | --json | --runs)
       [ $# -ge 2 ] || usage_error "$1 needs a value"
       [ "$1" != --db ] || database=$2
-      if [ "$1" = --runs ]; then runs=$2; else words+=("$1" "$2"); fi
+      if [ "$1" = --runs ]; then runs=$2; else arguments+=("$1" "$2"); fi
       shift
       ;;
-    --without-vow | --keep | --watch) words+=("$1") ;;
-    *) usage_error "demo does not take '$1'" ;;
+    --without-vow | --keep | --watch) arguments+=("$1") ;;
+    *) usage_error "unknown option '$1' for demo" ;;
   esac
   shift
 done
-[[ $database =~ ^(|sqlite|postgres|mariadb|mysql|mixed)$ ]] || usage_error "--db is sqlite, postgres, mariadb, mysql or mixed, not '$database'"
-[[ $runs =~ ^([1-9][0-9]*)?$ ]] || usage_error "--runs is a number, not '$runs'"
+[[ $database =~ ^(|sqlite|postgres|mariadb|mysql|mixed)$ ]] || usage_error "--db must be sqlite, postgres, mariadb, mysql or mixed, not '$database'"
+[[ $runs =~ ^([1-9][0-9]*)?$ ]] || usage_error "--runs must be a positive integer, not '$runs'"
 if [ -n "$runs" ]; then
-  [[ " ${words[*]} " =~ \ --(keep|watch|without-vow|json)\  ]] && usage_error "--runs is for itself: without ${BASH_REMATCH[0]}"
+  [[ " ${arguments[*]} " =~ \ --(keep|watch|without-vow|json)\  ]] && usage_error "--runs cannot be combined with${BASH_REMATCH[0]}"
 fi
 
 case $database$runs in
@@ -50,13 +50,13 @@ case $database$runs in
     [ ! -x build/mysql/mysqld ] || export VOW_MYSQLD=$PWD/build/mysql/mysqld
     ;;
 esac
-build release demo || die "the demo could not be built: the compiler's words are above"
+build release demo || die "cannot build the demo; see the errors above"
 rm -rf .demo
 demo=build/release/tests/demo/demo
 if [ -n "$runs" ]; then
-  tests/demo/in_a_row "$runs" "$demo" "$PWD/.demo" "${words[@]}" || die "not all of it held; what failed is left in .demo"
-  done_with "told $runs times" "./dev demo"
+  tests/demo/in_a_row "$runs" "$demo" "$PWD/.demo" "${arguments[@]}" || die "the demo failed; the failed run is in .demo"
+  report_success "the demo passed $runs times" "./dev demo"
   exit 0
 fi
-"$demo" --folder "$PWD/.demo" "${words[@]}" || die "not all of it held; logs are in .demo"
-done_with "the story is told" "./dev demo --watch, to break it yourself; ./dev demo --without-vow, to see what it is for"
+"$demo" --folder "$PWD/.demo" "${arguments[@]}" || die "the demo failed; its logs are in .demo"
+report_success "the demo passed" "./dev demo --watch to inject failures yourself, or ./dev demo --without-vow to compare"

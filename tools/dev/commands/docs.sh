@@ -9,6 +9,6 @@
 need_packages_of docs
 mkdir -p build
 rm -rf build/docs
-quietly doxygen build/doxygen.log doxygen Doxyfile || exit 1
+run_logged doxygen build/doxygen.log doxygen Doxyfile || exit 1
 ! grep -vE '\((variable|typedef)\) of .* is not documented' build/doxygen.log >&2 || die "Doxygen reported the warnings above"
-done_with "built the SDK reference" "open build/docs/index.html"
+report_success "built the SDK reference" "open build/docs/index.html"

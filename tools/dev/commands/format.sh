@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # ./dev format [FILE...]
-# Rewrites C++ files, all or those named, in the form that .clang-format describes.
+# Formats the named C++ files, or all of them, with clang-format.
 
 need_packages_of format
 files=("$@")
 [ $# -gt 0 ] || mapfile -t files < <(tools/lint/sources)
 clang-format-14 -i "${files[@]}"
-done_with "formatted ${#files[@]} files" "git diff"
+report_success "formatted ${#files[@]} files" "git diff"

@@ -1,17 +1,17 @@
 # shellcheck shell=bash
 # ./dev image
-# Builds the container images vow and vow-shop from what is here, and says how large they are above their base.
+# Builds the container images vow and vow-shop from the working tree, and prints their sizes.
 
-[ $# -eq 0 ] || usage_error "image takes nothing"
+[ $# -eq 0 ] || usage_error "image takes no arguments"
 command -v docker >/dev/null || need_packages_of image
-docker info >/dev/null 2>&1 || die "no container engine answers: start docker (as root: systemctl start docker), or join its group"
+docker info >/dev/null 2>&1 || die "cannot connect to the Docker daemon; start it (systemctl start docker) or join the docker group"
 
 size_of() { docker image inspect --format '{{.Size}}' "$1"; }
 for image in vow shop; do
   name=vow
   [ $image = vow ] || name=vow-$image
-  say "image $name"
-  docker build --network host -f docker/Dockerfile --target "$image" -t "$name" . >&2 || die "the image $name could not be built"
-  echo "$name: $((($(size_of "$name") - $(size_of debian:bookworm-slim)) / 1000000)) MB above its base"
+  info "image $name"
+  docker build --network host -f docker/Dockerfile --target "$image" -t "$name" . >&2 || die "cannot build the image $name"
+  echo "$name: $((($(size_of "$name") - $(size_of debian:bookworm-slim)) / 1000000)) MB on top of the base image"
 done
-done_with "images vow and vow-shop" "docker run --rm vow version"
+report_success "built the images vow and vow-shop" "docker run --rm vow version"

@@ -1,15 +1,15 @@
 # shellcheck shell=bash
 # ./dev mutate [--since COMMIT] [--seed S] [--minutes M] [FILE...]
-# Plants small mistakes in sources, one at a time, and names those that no test notices.
+# Runs mutation tests: injects small bugs, one at a time, and reports those that no test detects.
 #
-#   FILE            sources to change; if none is named, those that changed since COMMIT
-#   --since COMMIT  changes only lines that are new since this commit; if no FILE is named, HEAD~1 is taken
-#   --seed S        the same mistakes again; they are drawn anew without it
-#   --minutes M     when to end at the latest; 15 if not said
+#   FILE            a source file to mutate; by default, the files changed since COMMIT
+#   --since COMMIT  mutate only lines changed since this commit; defaults to HEAD~1 if no FILE is given
+#   --seed S        seed for choosing mutants; random by default
+#   --minutes M     time limit; the default is 15
 #
-# Twenty mistakes are drawn for each file. Each is built, and the tests in the folder of the same name are run, without slow
-# ones if there are others: tests/state/txn for coordinator/state/txn. A mistake that does not compile, or that compiles to the same program, counts for nothing.
-# All of it happens in copies below build/mutate.
+# Up to twenty mutants per file are built and run against the corresponding test directory, such as tests/state/txn for
+# coordinator/state/txn. Slow tests run only if the directory has no others. Mutants that do not compile, or that compile
+# to the same binary, are skipped. The work is done in copies of the tree under build/mutate.
 
 since='' seed=$RANDOM minutes=15 files=()
 while [ $# -gt 0 ]; do
@@ -19,12 +19,12 @@ while [ $# -gt 0 ]; do
       printf -v "${1#--}" '%s' "$2"
       shift
       ;;
-    -*) usage_error "mutate takes --since COMMIT, --seed S, --minutes M and files, not '$1'" ;;
+    -*) usage_error "unknown option '$1' for mutate" ;;
     *) files+=("$1") ;;
   esac
   shift
 done
-[[ $seed =~ ^[0-9]+$ && $minutes =~ ^[1-9][0-9]*$ ]] || usage_error "--seed and --minutes are numbers"
+[[ $seed =~ ^[0-9]+$ && $minutes =~ ^[1-9][0-9]*$ ]] || usage_error "--seed and --minutes must be integers"
 
 # shellcheck source=tools/dev/mutation.sh
 source tools/dev/mutation.sh
@@ -32,15 +32,15 @@ source tools/dev/mutation.sh
 if ((${#files[@]} == 0)); then
   since=${since:-HEAD~1}
   mapfile -t files < <(git diff --name-only --diff-filter=d "$since" -- 'coordinator/*.cc' 'storage/*.cc' 'participant-sdk/*.cc' 'participant-sdk/*.h')
-  ((${#files[@]} > 0)) || die "no source of the product has changed since $since: name files, or another commit by --since"
+  ((${#files[@]} > 0)) || die "no product source has changed since $since; name files, or pass another commit to --since"
 fi
 for file in "${files[@]}"; do
-  [ -f "$file" ] || usage_error "there is no file '$file'"
-  [ -d "$(tests_near "$file")" ] || die "$file has no tests near it: there is no folder $(tests_near "$file")"
+  [ -f "$file" ] || usage_error "no such file: $file"
+  test_dir_of "$file" >/dev/null || die "no directory under tests/ corresponds to $file"
 done
 
 need_packages_of mutate
 install_mutator
-say "seed $seed: ${#files[@]} files, at most $minutes minutes"
-mutate_all || die "not everything could be tried: what failed is above"
-done_with "tried" "write a test for what nobody noticed; './dev mutate --seed $seed ${files[*]}' tries the same again"
+info "seed $seed: ${#files[@]} files, at most $minutes minutes"
+mutate_all || die "mutation testing did not complete; see the errors above"
+report_success "tested the mutants" "write tests for the survivors; './dev mutate --seed $seed ${files[*]}' repeats this run"

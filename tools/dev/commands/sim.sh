@@ -1,10 +1,15 @@
 # shellcheck shell=bash
 # ./dev sim [--exhaustive] [--seeds N] [--seed S] [--inject BUG] [--list-bugs] [...]
-# Runs the simulator: many fresh seeds, or one again with its trace, or with a planted bug. With --exhaustive it takes
-# the transactions' code through all schedules of a small world instead.
+# Runs the deterministic simulator, or the exhaustive explorer of the commit protocol.
 #
-# All other arguments go to the simulator; `./dev sim -- --help` asks it for its own. The last line it prints is one
-# JSON object.
+#   --seeds N      run N random seeds
+#   --seed S       replay one seed and print its trace
+#   --inject BUG   inject a bug and show that it is detected
+#   --list-bugs    list the bugs that can be injected
+#   --exhaustive   explore all schedules of a small model instead of simulating
+#
+# All arguments except --exhaustive are passed on; `./dev sim -- --help` lists them all. The last line of output is a JSON
+# object.
 
 program=sim/vow_sim
 arguments=()
@@ -14,5 +19,5 @@ done
 [ "${arguments[0]:-}" != -- ] || arguments=("${arguments[@]:1}")
 
 need_packages_of sim
-build release "${program#*/}" || die "the simulator could not be built: the compiler's words are above"
+build release "${program#*/}" || die "cannot build the simulator; see the errors above"
 exec "build/release/tests/$program" "${arguments[@]}"

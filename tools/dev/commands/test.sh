@@ -1,31 +1,29 @@
 # shellcheck shell=bash
-# ./dev test [--quick|--full|--sanitized] [--filter REGEX]
-# Builds Vow and runs its tests; the last line counts them.
+# ./dev test [--quick|--full|--heavy|--asan|--tsan] [--filter REGEX]
+# Builds Vow and runs its tests.
 #
-#   --quick         without the tests labelled `slow`
-#   --full          also the heavy tests, labelled `full`, which other runs leave out
-#   --sanitized     builds Vow with sanitizers instead, and runs the tests labelled `asan`, with AddressSanitizer and
-#                   UndefinedBehaviorSanitizer, then those labelled `tsan`, with ThreadSanitizer
-#   --filter REGEX  builds and runs only the tests whose name matches
+#   --quick         skip the tests labelled `slow`
+#   --full          include the heavy tests, labelled `full`, which are skipped by default
+#   --heavy         run only the heavy tests
+#   --asan          build with AddressSanitizer and UndefinedBehaviorSanitizer, and run the tests labelled `asan`
+#   --tsan          build with ThreadSanitizer, and run the tests labelled `tsan`
+#   --filter REGEX  build and run only the tests whose name matches
 #
-# A failed build counts as one failure, and so does a run without tests.
+# The last line of output is "N passed, N failed". A failed build counts as one failure, and so does a run without tests.
 
-presets=(release) chosen='' filter=()
-choose() { # OPTION TEST_PRESET...
-  [ -z "$chosen" ] || usage_error "$chosen and $1 exclude each other"
-  chosen=$1 presets=("${@:2}")
-}
+preset=release filter=()
 while [ $# -gt 0 ]; do
   case $1 in
-    --quick) choose "$1" quick ;;
-    --full) choose "$1" full ;;
-    --sanitized) choose "$1" asan tsan ;;
+    --quick | --full | --heavy | --asan | --tsan)
+      [ "$preset" = release ] || usage_error "--$preset and $1 are mutually exclusive"
+      preset=${1#--}
+      ;;
     --filter)
       [ $# -ge 2 ] || usage_error "--filter needs a regular expression"
       filter=(--tests-regex "$2")
       shift
       ;;
-    *) usage_error "test takes --quick, --full, --sanitized and --filter REGEX, not '$1'" ;;
+    *) usage_error "unknown option '$1' for test" ;;
   esac
   shift
 done
@@ -38,19 +36,11 @@ source tools/dev/mysql.sh
 source tools/dev/ctest.sh
 
 need_packages_of test
-[ "$chosen" = --sanitized ] || need_mysql
-for preset in "${presets[@]}"; do
-  # ThreadSanitizer has fewer tests: it is no mistake if none of them has the name.
-  if [ "$preset" = tsan ] && ((${#filter[@]} > 0 && tests_passed > 0)) && configure tsan &&
-    [ -z "$(targets_of_tests build/tsan tsan "${filter[@]}")" ]; then continue; fi
-  if step "build $preset" build_tests "$preset" "${filter[@]}"; then
-    step "tests $preset" run_tests "$preset" "${filter[@]}" || true
-  fi
-done
+[[ $preset == ?san ]] || need_mysql
+if step "build $preset" build_tests "$preset" "${filter[@]}"; then
+  step "test $preset" run_tests "$preset" "${filter[@]}" || true
+fi
 show_steps
-next="./dev test --filter NAME repeats one"
-((tests_failed > 0)) || next="./dev test --sanitized"
-[ "$chosen" != --sanitized ] || ((tests_failed > 0)) || next="./dev lint"
-done_with "tested" "$next"
+((tests_failed == 0)) || info "To rerun one test: ./dev test --filter NAME, with the same options"
 echo "$tests_passed passed, $tests_failed failed"
 ((tests_failed == 0))

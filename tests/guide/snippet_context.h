@@ -1,4 +1,4 @@
-// What the pieces of code on the pages leave to the reader.
+// Declarations that the code snippets in docs/guide assume.
 #include <chrono>
 #include <functional>
 #include <memory>
