@@ -1,0 +1,65 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+env:
+  CCACHE_DIR: /ccache
+  CCACHE_MAXSIZE: 2G
+
+jobs:
+  test:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: debian:12
+      # Tests kill processes, so init must reap orphans. Test databases and Chromium use /dev/shm. The sanitizers may need
+      # to disable address space randomization, which the default seccomp profile forbids.
+      options: --init --shm-size 4g --security-opt seccomp=unconfined
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/cache@v4
+        with:
+          path: /ccache
+          key: ccache-test-${{ github.sha }}
+          restore-keys: ccache-test-
+      - run: .ci/run
+
+  nightly:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    container:
+      image: debian:12
+      options: --init --shm-size 4g --security-opt seccomp=unconfined
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/cache@v4
+        with:
+          path: /ccache
+          key: ccache-nightly-${{ github.sha }}
+          restore-keys: ccache-nightly-
+      - run: ./dev nightly
+      - uses: actions/upload-artifact@v4
+        if: ${{ !cancelled() }}
+        with:
+          name: benchmarks
+          path: build/benchmarks.json
+          if-no-files-found: ignore
