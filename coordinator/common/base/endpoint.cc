@@ -1,5 +1,6 @@
 #include "coordinator/common/base/endpoint.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include <fmt/format.h>
@@ -19,6 +20,25 @@ bool is_host(std::string_view host, bool in_brackets) {
                                        ? "0123456789abcdefABCDEF:.%"
                                        : "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-_";
   return host.find_first_not_of(allowed) == std::string_view::npos;
+}
+
+std::optional<NodeAddress> parse_node_address(std::string_view text) {
+  using enum NodeAddress::Protocol;
+  const auto protocol = text.starts_with("http://")  ? http
+                        : text.starts_with("vow://") ? client
+                                                     : unspecified;
+  if (protocol != unspecified) {
+    text.remove_prefix(text.find("//") + 2);
+    if (text.ends_with('/')) text.remove_suffix(1);
+  }
+  if (const auto without_port = parse_endpoint(fmt::format("{}:0", text)))
+    return NodeAddress{protocol, without_port->host, std::nullopt};
+  const auto endpoint = parse_endpoint(text);
+  if (!endpoint) return std::nullopt;
+  NodeAddress address{protocol, endpoint->host, endpoint->port};
+  if (protocol == unspecified && endpoint->port == default_client_port) address.protocol = client;
+  if (protocol == unspecified && endpoint->port == default_http_port) address.protocol = http;
+  return address;
 }
 
 }  // namespace
@@ -61,6 +81,39 @@ std::string to_string(const std::vector<Endpoint>& endpoints) {
   std::string text;
   for (const Endpoint& endpoint : endpoints) text += (text.empty() ? "" : ",") + to_string(endpoint);
   return text;
+}
+
+Result<std::vector<NodeAddress>, AddressError> parse_node_addresses(std::string_view text) {
+  std::vector<NodeAddress> addresses;
+  for (std::size_t begin = 0; begin <= text.size();) {
+    const std::size_t end = std::min(text.find(',', begin), text.size());
+    const std::string_view element = trimmed(text.substr(begin, end - begin));
+    const auto address = parse_node_address(element);
+    if (!address) {
+      return Failure{
+          AddressError{fmt::format("'{}' is not a valid endpoint", element),
+                       "use a comma-separated list of HOST, HOST:PORT, vow://HOST:PORT or http://HOST:PORT"}};
+    }
+    addresses.push_back(*address);
+    begin = end + 1;
+  }
+  return addresses;
+}
+
+Result<std::vector<std::string>, AddressError> parse_client_addresses(std::string_view text) {
+  const auto addresses = parse_node_addresses(text);
+  if (!addresses) return Failure{addresses.error()};
+  std::vector<std::string> usable;
+  std::vector<std::string> suggested;
+  for (const NodeAddress& address : *addresses) {
+    if (address.protocol != NodeAddress::Protocol::http) usable.push_back(to_string(address.client()));
+    suggested.push_back("vow://" + to_string(Endpoint{address.host, default_client_port}));
+  }
+  if (!usable.empty()) return usable;
+  return Failure{AddressError{
+      fmt::format("'{}' names only the HTTP API, but the SDK connects to the client port", text),
+      fmt::format("set VOW_ENDPOINTS={}, or use the CLIENT addresses that `vow cluster members` lists",
+                  fmt::join(suggested, ","))}};
 }
 
 }  // namespace vow

@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "coordinator/common/base/result.h"
+
 namespace vow {
 
 struct Endpoint {
@@ -25,5 +27,32 @@ struct Endpoint {
 // Separated by commas, blanks around them ignored; empty text is an empty list.
 [[nodiscard]] std::optional<std::vector<Endpoint>> parse_endpoints(std::string_view text);
 [[nodiscard]] std::string to_string(const std::vector<Endpoint>& endpoints);
+
+inline constexpr std::uint16_t default_client_port = 7400;
+inline constexpr std::uint16_t default_http_port = 7480;
+
+// One element of VOW_ENDPOINTS or --endpoints: `host`, `host:port`, `http://host[:port]` or `vow://host[:port]`.
+struct NodeAddress {
+  enum class Protocol : std::uint8_t { unspecified, client, http };
+
+  // Taken from the scheme or, without one, implied by a default port.
+  Protocol protocol = Protocol::unspecified;
+  std::string host;
+  std::optional<std::uint16_t> port;
+
+  [[nodiscard]] Endpoint client() const { return {host, port.value_or(default_client_port)}; }
+  [[nodiscard]] Endpoint http() const { return {host, port.value_or(default_http_port)}; }
+  bool operator==(const NodeAddress&) const = default;
+};
+
+struct AddressError {
+  std::string message;
+  std::string remedy;
+};
+
+// Parses a comma-separated list of at least one address.
+[[nodiscard]] Result<std::vector<NodeAddress>, AddressError> parse_node_addresses(std::string_view text);
+// Returns the client ports in such a list as `host:port`. Skips HTTP addresses, and fails if no others remain.
+[[nodiscard]] Result<std::vector<std::string>, AddressError> parse_client_addresses(std::string_view text);
 
 }  // namespace vow

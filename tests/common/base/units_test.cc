@@ -73,6 +73,17 @@ TEST(Endpoints, ComeInLists) {
   EXPECT_EQ(parse_endpoints("a:1,"), std::nullopt);
 }
 
+TEST(NodeAddresses, BareHostGetsEachDefaultPort) {
+  const NodeAddress address = parse_node_addresses("a")->at(0);
+  EXPECT_EQ(address.client(), (Endpoint{"a", 7400}));
+  EXPECT_EQ(address.http(), (Endpoint{"a", 7480}));
+}
+
+TEST(NodeAddresses, MalformedElementIsRejected) {
+  for (const char* text : {"", "a,", "a:b", "a:70000", "https://a", "http://", "http://a/v1", "::1"})
+    EXPECT_FALSE(parse_node_addresses(text).ok()) << text;
+}
+
 TEST(EditsBetween, AreCountedByCharacters) {
   EXPECT_EQ(edits_between("lisen", "listen"), 1u);
   EXPECT_EQ(edits_between("", "abc"), 3u);
