@@ -21,9 +21,14 @@ struct Unquoted {
 [[nodiscard]] bool has_only(std::span<const Field> known, const json::Object& object, Mistake& mistake);
 [[nodiscard]] std::string text_as_json(const Field& field, const std::string& text);
 
+// Requests are read strictly. A response may come from a newer server, so a lenient reader skips unknown fields,
+// keeps the default for an unknown enumerator, and accepts lists of any length.
+enum class Reading : std::uint8_t { strict, lenient };
+
 // Takes any value that `to` can hold: limits are checked afterwards. For a whole request, `field` is Field().
-template <class T>
+template <Reading reading = Reading::strict, class T>
 bool from_json(const Field& field, const json::Value& from, T& to, Mistake& mistake) {
+  constexpr bool is_strict = reading == Reading::strict;
   if constexpr (std::is_enum_v<T>) {
     std::string text;
     const bool is_text = read_value(field, from, text);
@@ -32,26 +37,27 @@ bool from_json(const Field& field, const json::Value& from, T& to, Mistake& mist
       to = static_cast<T>(number);
       return true;
     }
-    return mistake.expected(field.expected_of_value, shown(from));
+    return (is_text && !is_strict) || mistake.expected(field.expected_of_value, shown(from));
   } else if constexpr (requires { read_value(field, from, to); }) {
     return read_value(field, from, to) || mistake.expected(field.expected_of_value, shown(from));
   } else if constexpr (is_list<T>) {
     if (from.type() != typeid(json::Array)) return mistake.expected(field.expected, shown(from));
     const json::Array& list = from.extract<json::Array>();
-    if (list->size() > field.count)
+    if (is_strict && list->size() > field.count)
       return mistake.expected(field.expected, std::to_string(list->size()) + " elements");
     for (const json::Value& each : *list)
-      if (!from_json(field, each, to.emplace_back(), mistake)) return mistake.in_element(to.size() - 1);
+      if (!from_json<reading>(field, each, to.emplace_back(), mistake))
+        return mistake.in_element(to.size() - 1);
     return true;
   } else {
     if (from.type() != typeid(json::Object)) return mistake.expected("an object", shown(from));
     const json::Object& object = from.extract<json::Object>();
-    if (!has_only(fields_of(to), object, mistake)) return false;
+    if (is_strict && !has_only(fields_of(to), object, mistake)) return false;
     return fill_fields(to, [&](const Field& each, auto& inner, auto mark_as_set) {
       const std::string name(each.name);
       if (!object->has(name)) return !each.is_needed || mistake.missing(each) || mistake.in(each);
       mark_as_set();
-      return from_json(each, object->get(name), inner, mistake) || mistake.in(each);
+      return from_json<reading>(each, object->get(name), inner, mistake) || mistake.in(each);
     });
   }
 }
