@@ -49,7 +49,7 @@ x-service: &service
     start_period: 30s
 
 x-participant: &participant
-  VOW_COORDINATORS: &coordinators coordinator-1:7400,coordinator-2:7400,coordinator-3:7400
+  VOW_ENDPOINTS: &coordinators coordinator-1:7400,coordinator-2:7400,coordinator-3:7400
 
 # What looks into all three databases: once before the services begin, and whenever somebody asks.
 x-looker: &looker
@@ -59,7 +59,7 @@ x-looker: &looker
   security_opt: ["no-new-privileges:true"]
   healthcheck: {disable: true}
   environment: &databases
-    VOW_COORDINATORS: *coordinators
+    VOW_ENDPOINTS: *coordinators
     VOW_DB: postgresql://shop@postgres/payments mysql://shop@mariadb/inventory
     PGPASSWORD: ${SHOP_PASSWORD:-shop}
     VOW_DB_PASSWORD: ${SHOP_PASSWORD:-shop}

@@ -1,18 +1,25 @@
 find_package(Poco REQUIRED COMPONENTS Foundation Net JSON)
 find_package(CLI11 REQUIRED)
+find_package(tomlplusplus REQUIRED)
 
 vow_library(cli
   SOURCES
-    # What reads CLI11's headers, and what reads those of databases, stands together: it is compiled together.
-    commands/audit.cc commands/check_perf.cc commands/cluster.cc command_line.cc commands/completion.cc inspect/database_flags.cc commands/history.cc commands/doctor.cc
-    commands/explain.cc flags.cc commands/doctor_orphans.cc commands/lock.cc inspect/orphans.cc commands/participants.cc commands/saga.cc commands/serve.cc commands/status.cc commands/tx.cc
+    # Unity builds compile 12 sources at a time. The first 24 are those that include CLI11 or database drivers.
+    command_line.cc commands/audit.cc commands/check.cc commands/cluster.cc commands/completion.cc commands/config.cc
+    commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/saga.cc commands/tx.cc
+    commands/doctor.cc commands/doctor_orphans.cc commands/lock.cc commands/participants.cc commands/serve.cc
+    commands/status.cc commands/version.cc inspect/database_flags.cc inspect/orphans.cc
     inspect/mysql.cc inspect/postgres.cc inspect/sqlite.cc
-    inspect/audit_rules.cc inspect/checklist.cc api_client.cc error.cc config/config.cc config/config_file.cc config/config_keys.cc context.cc
-    inspect/database_url.cc format/tx.cc format/saga.cc errors/catalog.cc errors/catalog_coordinator.cc errors/catalog_branches.cc
-    errors/catalog_databases.cc json.cc commands/lock_run.cc did_you_mean.cc inspect/outcome_query.cc inspect/participant_database.cc commands/history_query.cc commands/perf_probe.cc
-    commands/perf_report.cc errors/docs_generator.cc format/table.cc
+
+    client/api_client.cc client/context.cc client/history_query.cc client/ids.cc commands/lock_run.cc
+    inspect/audit_rules.cc inspect/checklist.cc inspect/database_url.cc inspect/outcome_query.cc
+    inspect/participant_database.cc inspect/perf_probe.cc inspect/perf_report.cc
+    config/config.cc config/config_file.cc config/config_keys.cc docs_generator.cc
+    errors/catalog.cc errors/catalog_branches.cc errors/catalog_coordinator.cc errors/catalog_databases.cc
+    errors/did_you_mean.cc errors/error.cc
+    format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc
   DEPENDS calls service_types history rpc_client txn
-  LINKS CLI11::CLI11 Poco::JSON Poco::Net Poco::Foundation Threads::Threads
+  LINKS CLI11::CLI11 tomlplusplus::tomlplusplus Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
 vow_compile_in_large_units(vow_cli)
 if(VOW_SANITIZED)

@@ -1,11 +1,13 @@
 #include "coordinator/cli/command_line.h"
 
 #include <algorithm>
+#include <memory>
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
-#include "coordinator/cli/did_you_mean.h"
+#include "coordinator/cli/commands/flags.h"
+#include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
 namespace {
@@ -28,8 +30,9 @@ const CLI::App* deepest_of(const CLI::App& app, std::string& name) {
 std::vector<std::string> names_in(const CLI::App& app, bool flags) {
   std::vector<std::string> words;
   if (flags) {
-    for (const CLI::Option* option : app.get_options()) {
-      for (const std::string& name : option->get_lnames()) words.push_back("--" + name);
+    for (const CLI::App* level = &app; level != nullptr; level = level->get_parent()) {
+      for (const CLI::Option* option : level->get_options())
+        for (const std::string& name : option->get_lnames()) words.push_back("--" + name);
     }
   } else {
     for (const CLI::App* verb : app.get_subcommands([](const CLI::App*) { return true; }))
@@ -52,34 +55,45 @@ Complaint not_understood(const CLI::App& app, const CLI::ParseError& error) {
     return {error.what(), name, "", help, "VOW-4005"};
   }
   const bool is_flag = left.front().substr(0, 1) == "-";
-  const std::string meant =
-      nearest(left.front().substr(0, left.front().find('=')), names_in(*deepest, is_flag));
+  const auto meant =
+      vow::nearest(left.front().substr(0, left.front().find('=')), names_in(*deepest, is_flag));
+  const bool is_safe = meant && (is_flag || !is_admin_action(*deepest->get_subcommand(*meant)));
   return {fmt::format("'{}' is not understood", left.front()), name, "",
-          meant.empty() ? help : fmt::format("Did you mean {}? {}", meant, help), "VOW-4005"};
+          is_safe ? fmt::format("Did you mean {}? {}", *meant, help) : help, "VOW-4005"};
 }
 
-Exit run_chosen(const Context& context) {
-  try {
-    return context.chosen();
-  } catch (const CommandFailed& failed) {
-    context.err << failed.what() << "\n";
-    return failed.exit();
-  } catch (const NotUnderstood& error) {
-    context.err << to_string({"cannot read what the node answered", "", error.what(),
-                              "Compare `vow version` here and there.", "VOW-4004"})
-                << "\n";
-    return Exit::error;
-  }
-}
-
-}  // namespace
-
-Exit run(std::vector<std::string> arguments, Context& context, const ServeFunction& serve) {
-  CLI::App app(about_vow, "vow");
-  app.require_subcommand(1);
-  app.footer("`vow VERB --help` shows a verb's flags and an example.");
-  app.get_formatter()->column_width(34);
+// Subcommands pass the flags that they do not know to `app`, so these may stand anywhere. Returns --output.
+const CLI::Option* add_global_flags(CLI::App& app, Context& context) {
+  app.fallthrough();
   app.set_help_flag("-h,--help", "shows this");
+  app.set_version_flag("--version", "", "shows the version");
+  app.add_option(
+         "--endpoints", context.endpoints,
+         "nodes of the cluster, separated by commas: HOST, HOST:PORT, http://HOST:PORT or vow://HOST:PORT "
+         "(else VOW_ENDPOINTS, else 127.0.0.1)")
+      ->option_text("LIST");
+  return app.add_option("-o,--output", "table or json")
+      ->option_text("FORMAT")
+      ->take_last()
+      ->check([](const std::string& format) {
+        return format == "table" || format == "json"
+                   ? ""
+                   : fmt::format("it must be table or json, not '{}'", format);
+      });
+}
+
+void add_help(CLI::App& app, Context& context, const ServeFunction& serve) {
+  const auto topic = std::make_shared<std::vector<std::string>>();
+  CLI::App* help = add_verb(app, context, "help", "Shows the help of a subcommand", "vow help tx list",
+                            [&context, &serve, topic] {
+                              topic->emplace_back("--help");
+                              Context nested = context;  // `run` replaces `chosen`, which is this function
+                              return run(*topic, nested, serve);
+                            });
+  help->add_option("subcommand", *topic, "none: lists all subcommands")->option_text("SUBCOMMAND...");
+}
+
+void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve) {
   add_serve(app, context, serve);
   add_transactions(app, context);
   add_sagas(app, context);
@@ -94,28 +108,63 @@ Exit run(std::vector<std::string> arguments, Context& context, const ServeFuncti
   add_config(app, context);
   add_explain(app, context);
   add_version(app, context);
+  add_help(app, context, serve);
   add_completion(app, context);
+}
 
+// Sets `context.chosen`, or throws CommandFailed.
+void parse_arguments(CLI::App& app, std::vector<std::string> arguments, Context& context) {
   // CLI11 must not see another program's arguments: it would take `[ -f x ]` for a list.
-  const auto dashes = std::find(arguments.begin(), arguments.end(), "--");
-  if (dashes != arguments.end() && arguments[0] == "lock" && arguments[1] == "run") {
+  const auto dashes = std::ranges::find(arguments, "--");
+  const auto lock = std::find(arguments.begin(), dashes, "lock");
+  if (dashes != arguments.end() && std::find(lock, dashes, "run") != dashes) {
     context.command.assign(dashes + 1, arguments.end());
     arguments.erase(dashes, arguments.end());
   }
-  std::reverse(arguments.begin(), arguments.end());
+  std::ranges::replace(arguments, std::string("-o=json"), std::string("-ojson"));  // as kubectl accepts it
+  std::ranges::reverse(arguments);
   try {
     app.parse(std::move(arguments));
-  } catch (const CLI::CallForHelp&) {
+  } catch (const CLI::CallForVersion&) {
+    context.chosen = [&context] { return print_version(context); };
+  } catch (const CLI::CallForHelp& help) {
     std::string name;
     const CLI::App* verb = deepest_of(app, name);
+    const bool is_group = !names_in(*verb, false).empty();
+    if (is_group && app.remaining_size(/*recurse=*/true) > 0) throw CommandFailed(not_understood(app, help));
     const std::size_t last = name.rfind(' ');
-    context.out << verb->help(last == std::string::npos ? "" : name.substr(0, last));
-    return Exit::ok;
+    context.chosen = [&context, text = verb->help(last == std::string::npos ? "" : name.substr(0, last))] {
+      context.out << text;
+      return Exit::ok;
+    };
   } catch (const CLI::ParseError& error) {
-    context.err << to_string(not_understood(app, error)) << "\n";
-    return Exit::error;
+    throw CommandFailed(not_understood(app, error));
   }
-  return run_chosen(context);
+}
+
+}  // namespace
+
+Exit run(std::vector<std::string> arguments, Context& context, const ServeFunction& serve) {
+  CLI::App app(about_vow, "vow");
+  app.require_subcommand(1);
+  app.footer("`vow help SUBCOMMAND` shows a subcommand's flags and an example.");
+  app.get_formatter()->column_width(34);
+  const CLI::Option* output = add_global_flags(app, context);
+  add_subcommands(app, context, serve);
+
+  // Reads the raw value, because CLI11 stores none after a usage error.
+  const auto choose_format = [&] {
+    if (!output->empty()) context.format = output->results().back() == "json" ? Format::json : Format::table;
+  };
+  try {
+    parse_arguments(app, std::move(arguments), context);
+    choose_format();
+    return context.chosen();
+  } catch (const CommandFailed& failed) {
+    choose_format();
+    context.report(failed.complaint());
+    return failed.exit();
+  }
 }
 
 }  // namespace vow::cli

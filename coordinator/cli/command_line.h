@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/cli/commands.h"
-#include "coordinator/cli/context.h"
+#include "coordinator/cli/client/context.h"
+#include "coordinator/cli/commands/commands.h"
 
 namespace vow::cli {
 

@@ -58,9 +58,9 @@ void print_welcome(const NodeProcess& node) {
              "  HTTP     {1}\n"
              "  console  http://{1}/\n"
              "Try, in another terminal:\n"
-             "  vow cluster status --at {1}\n"
+             "  vow cluster status --endpoints {1}\n"
              "  curl -s -X POST http://{1}/v1/transactions -d '{{\"timeout_s\": 60}}'\n"
-             "  vow tx list --at {1}\n",
+             "  vow tx list --endpoints {1}\n",
              node.client_address(), node.http_address());
   std::cout.flush();
 }

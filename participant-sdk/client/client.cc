@@ -38,12 +38,11 @@ void call::answered(const vow::headers& with) { transaction_->answered(nth_, wit
 
 client_options client_options::from_env() {
   client_options options;
-  if (const char* const coordinators = std::getenv("VOW_COORDINATORS")) {
-    options.coordinators.clear();
-    const auto all = parse_endpoints(coordinators);
-    if (!all) options.coordinators.emplace_back(coordinators);  // the client says what is wrong with it
-    for (const Endpoint& each : all.value_or(std::vector<Endpoint>()))
-      options.coordinators.push_back(to_string(each));
+  if (const char* const endpoints = std::getenv("VOW_ENDPOINTS")) {
+    const auto addresses = parse_client_addresses(endpoints);
+    if (!addresses)
+      throw sdk::bad_options("VOW_ENDPOINTS: " + addresses.error().message, addresses.error().remedy);
+    options.coordinators = *addresses;
   }
   if (const char* const process = std::getenv("VOW_PROCESS")) options.process = process;
   return options;

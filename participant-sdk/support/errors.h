@@ -18,7 +18,7 @@ namespace vow::sdk {
 inline constexpr ErrorText<unavailable, 2> no_coordinator{
     "VOW-5001", "'{}' could not begin: no coordinator that leads was found in time ({})",
     "check that the cluster runs (`vow cluster status`) and that client_options::coordinators or "
-    "VOW_COORDINATORS name its members",
+    "VOW_ENDPOINTS name its members",
     may_retry};
 inline constexpr ErrorText<unavailable, 1> stopped{
     "VOW-5002", "'{}' was stopped before it began, as its stop token asked", "nothing was done"};

@@ -1,31 +1,36 @@
 vow_test(cli
   SOURCES
-    inspect/audit_rules_test.cc
-    api_client_test.cc
+    client/ids_test.cc
+    commands/check_test.cc
+    commands/cluster_test.cc
+    commands/doctor_test.cc
+    commands/participants_test.cc
+    commands/saga_test.cc
+    commands/tx_test.cc
+    client/api_client_test.cc
     command_line_test.cc
+    docs_test.cc
+    format/tx_test.cc
+    scripted_node.cc
     config/config_file_test.cc
     config/config_test.cc
-    inspect/database_url_test.cc
-    commands/format_test.cc
-    docs_test.cc
-    commands/doctor_test.cc
     errors/catalog_test.cc
-    json_test.cc
-    did_you_mean_test.cc
-    commands/check_perf_test.cc
-    scripted_node.cc
-    commands/commands_test.cc
+    errors/did_you_mean_test.cc
+    inspect/audit_rules_test.cc
+    inspect/database_url_test.cc
+    inspect/perf_report_test.cc
   DEPENDS cli discovery test_support
   LABELS asan)
 
 # Against a cell in the same process.
 vow_test(cli_cell
-  SOURCES commands/audit_test.cc commands/history_test.cc inspect/orphans_test.cc inspect/outcome_query_test.cc
+  SOURCES client/endpoints_test.cc commands/audit_test.cc commands/history_test.cc
+    inspect/orphans_test.cc inspect/outcome_query_test.cc
   DEPENDS cli in_process_cluster)
 
 # And against real servers.
 vow_test(cli_servers
-  SOURCES inspect/audit_servers_test.cc commands/doctor_servers_test.cc
+  SOURCES commands/audit_servers_test.cc commands/doctor_servers_test.cc
   DEPENDS cli in_process_cluster postgres_server mysql_server
   LABELS slow
   SHARDS 2)

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "tests/cli/json_view.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/temporary_directory.h"
 
@@ -24,12 +25,17 @@ TEST(CommandLine, EveryVerbHasHelpWithAnExample) {
                                                     {"tx", "show"},
                                                     {"tx", "watch"},
                                                     {"tx", "retry"},
+                                                    {"tx", "rollback"},
                                                     {"tx", "resolve"},
+                                                    {"saga", "abort"},
+                                                    {"lock", "revoke"},
+                                                    {"cluster", "members"},
+                                                    {"help"},
                                                     {"cluster", "status"},
                                                     {"cluster", "add"},
                                                     {"cluster", "remove"},
                                                     {"cluster", "promote"},
-                                                    {"cluster", "transfer"},
+                                                    {"cluster", "transfer-leadership"},
                                                     {"participants"},
                                                     {"check", "perf"},
                                                     {"config", "print"},
@@ -60,14 +66,55 @@ TEST(CommandLine, WhatIsMisspeltIsSuggested) {
   EXPECT_EQ(vow_says({"clutser"}).exit, Exit::error);
 }
 
+TEST(CommandLine, TypoNeverSuggestsAnAdminAction) {
+  const std::vector<std::vector<std::string>> typos{{"cluster", "remov"}, {"cluster", "nodes"},
+                                                    {"tx", "rolback"},    {"saga", "abrt"},
+                                                    {"saga", "forse"},    {"lock", "revok"}};
+  for (const auto& typo : typos)
+    EXPECT_THAT(vow_says(typo).err, AllOf(HasSubstr(typo[1]), Not(HasSubstr("Did you mean"))));
+  EXPECT_THAT(vow_says({"cluster", "member"}).err, HasSubstr("Did you mean members?"));
+}
+
+TEST(CommandLine, HelpAndVersionHaveBothSpellings) {
+  EXPECT_THAT(vow_says({"--version"}).out, AllOf(StartsWith("vow "), vow_says({"version"}).out));
+  EXPECT_THAT(vow_says({"help"}).out, AllOf(HasSubstr("--endpoints"), vow_says({"--help"}).out));
+  EXPECT_THAT(vow_says({"help", "tx", "show"}).out, HasSubstr("Usage: vow tx show"));
+  EXPECT_THAT(vow_says({"help", "clutser"}).err, HasSubstr("Did you mean cluster?"));
+}
+
+TEST(CommandLine, GlobalFlagsMayStandAnywhere) {
+  const std::vector<std::vector<std::string>> lines{
+      {"-o", "json", "--endpoints", "a:b", "tx", "list"},
+      {"tx", "--output=json", "--endpoints=a:b", "list"},
+      {"tx", "list", "-o=json", "--endpoints", "a:b"},
+      {"-ojson", "--endpoints", "a:b", "lock", "run", "x", "--", "ls", "-l"}};
+  for (const auto& line : lines)
+    EXPECT_THAT(Json::parse(vow_says(line).err).text("message"), HasSubstr("'a:b'"));
+}
+
+TEST(CommandLine, UsageErrorsAreJsonOnRequest) {
+  const std::vector<std::vector<std::string>> lines{{"-o", "json"},
+                                                    {"tx", "lst", "-o", "json"},
+                                                    {"tx", "show", "-o", "json"},
+                                                    {"tx", "list", "--limit", "x", "-ojson"}};
+  for (const auto& line : lines) {
+    const Said said = vow_says(line);
+    const Json error = Json::parse(said.err);
+    EXPECT_EQ(said.exit, Exit::error);
+    EXPECT_EQ(error.text("code"), "VOW-4005");
+    EXPECT_THAT(error.text("message"), Not(IsEmpty()));
+    EXPECT_THAT(error.text("remedy"), HasSubstr("--help"));
+  }
+}
+
 TEST(CommandLine, WhatIsMissingIsNamed) {
   EXPECT_THAT(vow_says({}).err, HasSubstr("There are: serve, tx"));
   EXPECT_THAT(vow_says({"tx", "show"}).err, HasSubstr("xid is required"));
   EXPECT_THAT(vow_says({"version", "-o", "xml"}).err, HasSubstr("table or json, not 'xml'"));
-  EXPECT_THAT(vow_says({"tx", "list", "--at", "nowhere"}).err,
-              AllOf(HasSubstr("'nowhere'"), HasSubstr("(--at)")));
-  EXPECT_THAT(vow_says({"tx", "list"}, {{"VOW_AT", "a:b"}}).err,
-              AllOf(HasSubstr("'a:b'"), HasSubstr("(VOW_AT)")));
+  EXPECT_THAT(vow_says({"tx", "list", "--endpoints", "no where"}).err,
+              AllOf(HasSubstr("'no where'"), HasSubstr("(--endpoints)")));
+  EXPECT_THAT(vow_says({"tx", "list"}, {{"VOW_ENDPOINTS", "a:b"}}).err,
+              AllOf(HasSubstr("'a:b'"), HasSubstr("(VOW_ENDPOINTS)")));
 }
 
 TEST(CommandLine, ErrorsGoToStandardErrorAlone) {
@@ -106,7 +153,7 @@ class Serve : public ::testing::Test {
 
 TEST_F(Serve, TakesFlagOverVariableOverFile) {
   const std::string path =
-      file("node.data = /data\nclient.threads = 3\nhttp.connections_max = 50\nraft.tick = 20ms\n");
+      file("node.data = '/data'\nclient.threads = 3\nhttp.connections_max = 50\nraft.tick = '20ms'\n");
   const Said said = vow_says({"serve", "--config", path, "--client.threads", "7"},
                              {{"VOW_CLIENT_THREADS", "6"}, {"VOW_HTTP_CONNECTIONS_MAX", "60"}});
   ASSERT_THAT(said.served, SizeIs(1)) << said.err;
@@ -117,7 +164,7 @@ TEST_F(Serve, TakesFlagOverVariableOverFile) {
 }
 
 TEST_F(Serve, FindsItsFileByAVariableToo) {
-  const Said said = vow_says({"serve"}, {{"VOW_CONFIG", file("node.data = /data\n")}});
+  const Said said = vow_says({"serve"}, {{"VOW_CONFIG", file("node.data = '/data'\n")}});
   ASSERT_THAT(said.served, SizeIs(1)) << said.err;
   EXPECT_EQ(said.served[0].node.data, "/data");
 }
@@ -144,7 +191,7 @@ TEST_F(Serve, GivesResourcesTheirPolicies) {
 }
 
 TEST_F(Serve, SaysAllThatIsWrongWithItsConfiguration) {
-  const std::string path = file("node.data = /data\nclient.thread = 3\nnonsense\n");
+  const std::string path = file("node.data = '/data'\nclient.thread = 3\nnonsense = 1.5\n");
   const Said said = vow_says({"serve", "--config", path, "--raft.tick", "50"}, {{"VOW_LOG_LEVEL", "loud"}});
   EXPECT_THAT(said.served, IsEmpty());
   EXPECT_EQ(said.exit, Exit::error);
@@ -161,11 +208,35 @@ TEST_F(Serve, ConfigPrintShowsWhatItWouldTake) {
   const std::string path = file("client.threads = 3\n");
   const Said said =
       vow_says({"config", "print", "--origin", "--config", path, "--http.connections_max", "90"});
-  EXPECT_THAT(said.out, AllOf(::testing::ContainsRegex("client.threads +3 +" + path + ":1\n"),
-                              ::testing::ContainsRegex("http.connections_max +90 +--http.connections_max\n"),
-                              ::testing::ContainsRegex("raft.tick +50ms +default\n")));
-  EXPECT_THAT(vow_says({"config", "print"}).out, Not(HasSubstr("ORIGIN")));
+  EXPECT_THAT(said.out,
+              AllOf(::testing::ContainsRegex("client.threads = 3 +# " + path + ":1\n"),
+                    ::testing::ContainsRegex("http.connections_max = 90 +# --http.connections_max\n"),
+                    ::testing::ContainsRegex("raft.tick = \"50ms\" +# default\n")));
+  EXPECT_THAT(vow_says({"config", "print"}).out, Not(HasSubstr("#")));
   EXPECT_THAT(vow_says({"config", "print", "-o", "json"}).out, HasSubstr("\"origin\": \"default\""));
+}
+
+TEST_F(Serve, ConfigPrintLoadsAgain) {
+  std::vector<std::string> arguments{"config",
+                                     "print",
+                                     "--node.data",
+                                     "/a \"b\"\\\n#ä",
+                                     "--cluster.initial",
+                                     "127.0.0.1:7401,[::1]:1",
+                                     "--client.operators",
+                                     "true",
+                                     "--delivery.policy",
+                                     "a.b=weighted"};
+  const std::string printed = vow_says(arguments).out;
+  EXPECT_THAT(printed,
+              AllOf(HasSubstr(R"(cluster.initial = ["127.0.0.1:7401", "[::1]:1"])"), HasSubstr("weighted")));
+  arguments.emplace_back("--origin");
+  const Said again = vow_says({"config", "print", "--config", file(vow_says(arguments).out)});
+  EXPECT_EQ(again.out, printed) << again.err;
+}
+
+TEST_F(Serve, IgnoresTheEndpointsVariable) {
+  EXPECT_THAT(vow_says({"serve", "--dev"}, {{"VOW_ENDPOINTS", "a,b"}}).served, SizeIs(1));
 }
 
 TEST_F(Serve, ConfigValidateStartsNothing) {
@@ -180,7 +251,7 @@ TEST_F(Serve, ConfigValidateStartsNothing) {
 TEST(Completion, KnowsVerbsAndFlags) {
   const std::string script = vow_says({"completion", "bash"}).out;
   EXPECT_THAT(script,
-              AllOf(HasSubstr("'tx') words='list show watch retry resolve"),
+              AllOf(HasSubstr("'tx') words='list show watch retry rollback resolve"),
                     HasSubstr("'cluster add') words='"), HasSubstr("complete -o default -F _vow vow")));
   EXPECT_THAT(vow_says({"completion", "zsh"}).out, StartsWith("#compdef vow\n"));
   EXPECT_THAT(vow_says({"completion", "fish"}).err, HasSubstr("bash or zsh"));

@@ -6,7 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/cli/errors/docs_generator.h"
+#include "coordinator/cli/config/config.h"
+#include "coordinator/cli/docs_generator.h"
 
 namespace vow::cli {
 namespace {
@@ -40,6 +41,19 @@ void expect_page_holds(const std::string& path, const std::string& made) {
 
 TEST(Docs, OfTheConfigurationHaveEveryKey) {
   expect_page_holds("docs/configuration.md", configuration_reference());
+}
+
+TEST(Docs, ExampleConfigurationIsValid) {
+  std::stringstream content;
+  content << std::ifstream("docs/configuration.md").rdbuf();
+  const std::string page = content.str();
+  const std::size_t begin = page.find('\n', page.find("```toml"));
+  const ParsedFile example =
+      parse_config_file(page.substr(begin, page.find("```", begin) - begin), "example");
+  EXPECT_TRUE(example.complaints.empty());
+  const auto effective = resolve(example.given);
+  ASSERT_TRUE(effective.ok()) << to_string(effective.error().front());
+  EXPECT_EQ(effective->config.delivery.policy_of.at("payments-db"), "weighted");
 }
 
 TEST(Docs, OfErrorsHaveEveryCode) { expect_page_holds("docs/errors.md", errors_reference()); }

@@ -33,7 +33,7 @@ Shop::Shop(const std::string& folder, const Databases& databases, const How& how
                                          {"PAYMENTS", "http://" + local(held_.port())},
                                          {"CHARGES", how.charges},
                                          {"ORDER_TIMEOUT_S", std::to_string(how.order_timeout_s)},
-                                         {"VOW_COORDINATORS", how.coordinators},
+                                         {"VOW_ENDPOINTS", how.coordinators},
                                          {"VOW_PROCESS", names[i]}},
                          .log = fmt::format("{}/{}.log", folder, names[i])});
     start(static_cast<Service>(i));

@@ -67,7 +67,8 @@ void Story::say_where_it_is() {
   teller_.say(fmt::format("orders: curl http://127.0.0.1:{}/orders/ID", shop_->orders_port()));
   if (!cluster_) return;
   teller_.say("console: " + cluster_->console(0));
-  teller_.say(fmt::format("coordinators: {} cluster status --at {}", VOW_BINARY, cluster_->http_addresses()));
+  teller_.say(
+      fmt::format("coordinators: {} cluster status --endpoints {}", VOW_BINARY, cluster_->http_addresses()));
   for (const std::string& url : databases_->urls()) teller_.say("database: " + url);
   teller_.say("logs: " + plan_.folder);
 }
@@ -190,7 +191,8 @@ void Story::orders_are_delivered() {
       order_until_known("dora-2", [&] { return shop_->order_to("dora-2", "dora", "nowhere"); });
   teller_.say("another order is to go nowhere. A courier is reserved, and then there is no such address");
   const bool is_undone = comes_true([&] {
-    return run({VOW_BINARY, "saga", "list", "--state", "compensated", "--at", cluster_->http_addresses()})
+    return run({VOW_BINARY, "saga", "list", "--state", "compensated", "--endpoints",
+                cluster_->http_addresses()})
                .text.find("delivery") != std::string::npos;
   });
   teller_.expect(is_booked(second) && is_undone && shop_->reserved_for("dora-2").empty() &&
@@ -206,7 +208,7 @@ void Story::the_settlement_stands_still() {
     return Process({.words = {SHOP_FOLDER "/shop-settlement"},
                     .environment = {{"DATABASE", databases_->orders()},
                                     {"LEASE_MS", "5000"},
-                                    {"VOW_COORDINATORS", cluster_->addresses()},
+                                    {"VOW_ENDPOINTS", cluster_->addresses()},
                                     {"VOW_PROCESS", name}},
                     .log = fmt::format("{}/{}.log", plan_.folder, name)});
   };
@@ -277,9 +279,9 @@ void Story::the_books_are_read() {
   teller_.expect(outcome_.refused_and_booked == 0, "none that was refused is");
   teller_.more(shell_command(databases_->payments(), "SELECT SUM(coins) FROM account"));
   if (!cluster_) return;
-  std::vector<std::string> words{VOW_BINARY, "audit", "--coordinator", cluster_->addresses(), "--pause",
-                                 "30s",      "-o",    "json"};
-  std::string command = fmt::format("{} audit --coordinator {}", VOW_BINARY, cluster_->addresses());
+  std::vector<std::string> words{VOW_BINARY,       "audit", "--endpoints", cluster_->addresses(),
+                                 "--grace-period", "30s",   "-o",          "json"};
+  std::string command = fmt::format("{} audit --endpoints {}", VOW_BINARY, cluster_->addresses());
   for (const std::string& url : databases_->urls()) {
     words.insert(words.end(), {"--db", url});
     command += " --db " + url;
@@ -388,7 +390,7 @@ std::chrono::milliseconds Story::some_time(int from_ms, int to_ms) {
 }
 
 std::string Story::vow_with(const std::string& words) const {
-  return fmt::format("{} {} --at {}", VOW_BINARY, words, cluster_->http_addresses());
+  return fmt::format("{} {} --endpoints {}", VOW_BINARY, words, cluster_->http_addresses());
 }
 
 }  // namespace vow::demo

@@ -47,8 +47,8 @@ start_coordinator() {
   coordinator=$!
   trap 'stop_coordinator; rm -rf "$work_dir"' EXIT
   eventually grep -q 'serves clients at' coordinator/log || { cat coordinator/log && return 1; }
-  VOW_COORDINATORS=$(sed -nE 's/.*serves clients at ([0-9.:]+).*/\1/p; T; q' coordinator/log)
-  export VOW_COORDINATORS
+  VOW_ENDPOINTS=$(sed -nE 's/.*serves clients at ([0-9.:]+).*/\1/p; T; q' coordinator/log)
+  export VOW_ENDPOINTS
 }
 
 install_component() { # COMPONENT NAME

@@ -7,7 +7,7 @@ packages_of() { # COMMAND
     libfmt-dev libsqlite3-dev libxxhash-dev
     thrift-compiler libthrift-dev libboost-dev libevent-dev libssl-dev zlib1g-dev
     libpoco-dev libcurl4-openssl-dev prometheus-cpp-dev libgoogle-glog-dev libcli11-dev
-    libpqxx-dev libmariadb-dev
+    libtomlplusplus-dev libpqxx-dev libmariadb-dev
     libgtest-dev libgmock-dev librapidcheck-dev libbenchmark-dev libnghttp2-dev curl
   )
   # Tests start private database servers.

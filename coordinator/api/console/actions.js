@@ -16,7 +16,8 @@ function shellWord(word) {
 
 function commandOf({ command, flags = [] }, why, output) {
   const [group, verb, ...names] = command;
-  const options = [...flags, ...(output ? ["--returns", output] : []), "--at", location.host, "--reason", why || "why"];
+  const result = output ? ["--result", output] : [];
+  const options = [...flags, ...result, "--endpoints", location.origin, "--reason", why || "why"];
   const rest = names.some((each) => each.startsWith("-")) ? [...options, "--", ...names] : [...names, ...options];
   return h("code.command", ["vow", group, verb, ...rest].map(shellWord).join(" "));
 }

@@ -35,7 +35,7 @@ function release({ name, queue: [holder] }) {
   return button({
     title: "Release",
     explains: `Takes ${name} from its holders. The next one gets it when they have stopped, or after the time of their lease.`,
-    command: ["lock", "release", name],
+    command: ["lock", "revoke", name],
     flags: ["--token", String(holder.token)],
     path: "locks/revoke",
     body: { name, token: holder.token },

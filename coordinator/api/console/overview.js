@@ -94,7 +94,7 @@ function health(member) {
 function nodes({ members, term }) {
   const sorted = [...members].sort((a, b) => a.http.localeCompare(b.http));
   return table(sorted, {
-    Node: (each) => each.http,
+    Node: (each) => (each.name ? `${each.name} (${each.http})` : each.http),
     Role: (each) =>
       each.role === "leader" ? h("b", `leader in term ${term}`) : each.role.replace("voter", "follower"),
     State: health,

@@ -59,7 +59,7 @@ function possible(one) {
   const skip = ({ name }) =>
     action(`Skip ${name}`, "skip", "skip", `Records that you have ${undone ? "undone" : "done"} this step by hand.`, {
       command: ["saga", "skip", one.saga, name],
-      flags: undone ? ["--undone"] : [],
+      flags: undone ? ["--compensated"] : [],
       body: { act: "skip", step: name, undone },
       asksOutput: !undone,
       isFinal: true,
@@ -74,7 +74,7 @@ function possible(one) {
       ? action("Resume", "resume", "resume", "Lets it go on.")
       : action("Pause", "pause", "pause", "Attempts nothing new until it is resumed. Its deadline stays."),
     stuck.map(skip),
-    mayTurnBack && action("Turn back", "turn-back", "turn_back", "Undoes what it has done.", { isFinal: true }),
+    mayTurnBack && action("Abort", "abort", "turn_back", "Undoes what it has done.", { isFinal: true }),
     action("End as it is", "force", "force", "Nothing more is done or undone.", { isFinal: true }),
   ];
 }

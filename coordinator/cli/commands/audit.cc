@@ -6,9 +6,10 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
-#include "coordinator/cli/commands.h"
-#include "coordinator/cli/flags.h"
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/table.h"
+#include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/audit_rules.h"
 #include "coordinator/cli/inspect/database_flags.h"
 #include "coordinator/common/base/units.h"
@@ -83,7 +84,7 @@ void print_json(const Context& context, const AuditResult& result, std::uint32_t
   all.set("cell", cell);
   all.set("looked_at", looked_at);
   all.set("faults", faults);
-  context.out << pretty(all) << "\n";
+  context.out << pretty(all);
 }
 
 void print_text(const Context& context, const AuditResult& result, bool holds) {
@@ -116,17 +117,17 @@ void print_text(const Context& context, const AuditResult& result, bool holds) {
 Exit audit(const Context& context, const AuditFlags& flags) {
   const auto pause = parse_duration_ms(flags.pause);
   if (!pause)
-    throw CommandFailed({fmt::format("--pause cannot be '{}'", flags.pause), "--pause",
+    throw CommandFailed({fmt::format("--grace-period cannot be '{}'", flags.pause), "--grace-period",
                          "it must be a duration such as 5s", "", "VOW-4005"});
   const Databases databases = databases_of(context, flags.databases);
-  CellAsked cell(coordinators_of(context, flags.databases));
-  AuditResult result = judge(look(databases, cell, flags.rows), now_since_1970_ms());
+  CellAsked cell(context.client().client_addresses("cannot audit"));
+  AuditResult result = judge(look(databases, cell, flags.rows), now_ms());
   // What seems wrong may only be in flight. It is a fault if it stays wrong for the whole pause.
   const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(*pause);
   for (bool is_over = false; !result.faults.empty() && !is_over;) {
     std::this_thread::sleep_for(std::chrono::milliseconds(*pause) / 8);
     is_over = std::chrono::steady_clock::now() >= until;
-    AuditResult again = judge(look(databases, cell, flags.rows), now_since_1970_ms());
+    AuditResult again = judge(look(databases, cell, flags.rows), now_ms());
     again.faults = in_both(result.faults, again.faults);
     result = std::move(again);
   }
@@ -149,12 +150,11 @@ void add_audit(CLI::App& app, Context& context) {
                "vow audit --db postgresql://vow@db.example/orders --db sqlite:/var/lib/shop/stock.db",
                [&context, flags] { return audit(context, *flags); });
   add_database_flags(*verb, flags->databases);
-  verb->add_option("--pause", flags->pause,
+  verb->add_option("--grace-period", flags->pause,
                    "how long to look again and again at what seems wrong, since it may be in flight (5s)")
       ->option_text("DURATION");
-  verb->add_option("--rows", flags->rows,
+  verb->add_option("--max-rows", flags->rows,
                    "of each database, at most so many records of ended branches (100000)");
-  add_output_flag(*verb, context);
 }
 
 }  // namespace vow::cli

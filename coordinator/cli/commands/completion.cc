@@ -3,8 +3,8 @@
 
 #include <fmt/ostream.h>
 
-#include "coordinator/cli/commands.h"
-#include "coordinator/cli/flags.h"
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/flags.h"
 
 namespace vow::cli {
 namespace {
@@ -20,18 +20,23 @@ void add_cases(const CLI::App& app, const std::string& path, std::string& cases)
   for (const CLI::Option* option : app.get_options()) {
     for (const std::string& name : option->get_lnames()) words += "--" + name + " ";
   }
+  words += path.empty() ? "" : "--output --endpoints ";
   words.pop_back();
   cases += fmt::format("    '{}') words='{}' ;;\n{}", path, words, deeper);
 }
 
-// The path is made of the words before the cursor up to the first flag.
+// The path is made of the words before the cursor up to the first flag that is not global.
 std::string script_for_bash(const CLI::App& app) {
   std::string cases;
   add_cases(app, "", cases);
   return "_vow() {\n"
-         "  local words='' path='' word\n"
+         "  local words='' path='' word skip=''\n"
          "  for word in \"${COMP_WORDS[@]:1:COMP_CWORD-1}\"; do\n"
-         "    case $word in -*) break ;; esac\n"
+         "    case $skip$word in\n"
+         "      -o | --output | --endpoints) skip=' '; continue ;;\n"
+         "      ' '*) skip=''; continue ;;\n"
+         "      -*) break ;;\n"
+         "    esac\n"
          "    path+=\"${path:+ }$word\"\n"
          "  done\n"
          "  case $path in\n" +

@@ -4,9 +4,9 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
-#include "coordinator/cli/commands.h"
+#include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/doctor_orphans.h"
-#include "coordinator/cli/flags.h"
+#include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/inspect/checklist.h"
 #include "coordinator/cli/inspect/database_flags.h"
@@ -18,6 +18,7 @@ struct DoctorFlags {
   DatabaseFlags databases;
   bool fix = false;
   bool orphans = false;
+  bool offline = false;
   std::string cell;
 };
 
@@ -120,7 +121,7 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
     object.set("blocks", blocks);
     object.set("warns", warns);
     object.set("databases", list);
-    context.out << pretty(object) << "\n";
+    context.out << pretty(object);
   } else {
     for (const Examined& each : all) print_text(context, each);
     fmt::print(
@@ -134,11 +135,12 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
 
 Exit doctor(const Context& context, const DoctorFlags& flags) {
   if (!flags.cell.empty() && !flags.orphans)
-    throw CommandFailed({"--cell goes with --orphans", "--cell", "", "", "VOW-4005"});
+    throw CommandFailed({"--cluster-id goes with --orphans", "--cluster-id", "", "", "VOW-4005"});
   if (flags.orphans && flags.fix)
     throw CommandFailed(
         {"--fix and --orphans do different things", "--fix", "", "Run one after the other.", "VOW-4005"});
-  return flags.orphans ? list_orphans(context, flags.databases, flags.cell) : examine_all(context, flags);
+  return flags.orphans ? list_orphans(context, flags.databases, flags.cell, flags.offline)
+                       : examine_all(context, flags);
 }
 
 }  // namespace
@@ -151,19 +153,20 @@ void add_doctor(CLI::App& app, Context& context) {
       "if "
       "it blocks)",
       "vow doctor --db postgresql://vow@db.example/orders --db sqlite:/var/lib/shop/stock.db --fix\n"
-      "  vow doctor --db postgresql://vow@db.example/orders --orphans --cell 7 --reason 'cell 7 is lost'",
+      "  vow doctor --db postgresql://vow@db.example/orders --orphans --cluster-id 7 --reason 'cell 7 is "
+      "lost'",
       [&context, flags] { return doctor(context, *flags); });
   add_database_flags(*verb, flags->databases);
   verb->add_flag("--fix", flags->fix, "makes the table vow_branch where it is missing; changes no setting");
   verb->add_flag(
       "--orphans", flags->orphans,
       "lists what is prepared under names of ours, and whose it is (exit 2 if any is left behind)");
-  verb->add_option("--cell", flags->cell,
+  verb->add_flag("--offline", flags->offline, "with --orphans: no cluster is left to query");
+  verb->add_option("--cluster-id", flags->cell,
                    "with --orphans: rolls back what that cell has prepared, which must be dead")
       ->option_text("ID");
-  verb->add_option("--reason", context.reason, "required with --cell: why; printed with who asked")
+  verb->add_option("--reason", context.reason, "required with --cluster-id: why; printed with who asked")
       ->option_text("TEXT");
-  add_output_flag(*verb, context);
 }
 
 }  // namespace vow::cli

@@ -8,6 +8,7 @@
 #include <fmt/ostream.h>
 
 #include "coordinator/cli/format/table.h"
+#include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/orphans.h"
 #include "coordinator/common/base/units.h"
 
@@ -18,27 +19,26 @@ std::uint32_t cell_of(const std::string& text) {
   const auto number = parse_number(text);
   if (number && *number > 0 && *number <= std::numeric_limits<std::uint32_t>::max())
     return static_cast<std::uint32_t>(*number);
-  throw CommandFailed({fmt::format("'{}' is no cell", text), "--cell", "it must be a whole number",
+  throw CommandFailed({fmt::format("'{}' is no cell", text), "--cluster-id", "it must be a whole number",
                        "`vow doctor --orphans` shows the cell of each.", "VOW-4005"});
 }
 
 // The cell to ask, if there is one. For a list, a cell that does not answer counts as none. For a rollback,
 // somebody must say that there is none.
-std::optional<CellAsked> cell_to_ask(const Context& context, const DatabaseFlags& flags, bool ending) {
-  if (flags.coordinator == "none") return std::nullopt;
-  const std::vector<Endpoint> at = coordinators_of(context, flags);
+std::optional<CellAsked> cell_to_ask(const Context& context, bool ending) {
+  const Client client = context.client();
   try {
-    return CellAsked(at);
+    return CellAsked(client.client_addresses("cannot query the cluster"));
   } catch (const CommandFailed& failed) {
     if (!ending) {
-      context.err << failed.what() << "\n";
+      context.report(failed.complaint());
       return std::nullopt;
     }
     Complaint complaint = failed.complaint();
     complaint.todo =
         "Name a coordinator that runs: the cell whose branches are to be rolled back may be alive. If there "
         "is "
-        "none any more, say so: --coordinator none.";
+        "none any more, say so: --offline.";
     throw CommandFailed(complaint);
   }
 }
@@ -71,7 +71,7 @@ void print_json(const Context& context, const std::vector<Orphan>& all, const Ce
   else
     object.set("cell", Poco::Dynamic::Var());
   object.set("prepared", list);
-  context.out << pretty(object) << "\n";
+  context.out << pretty(object);
 }
 
 void print_text(const Context& context, const std::vector<Orphan>& all, const CellAsked* cell,
@@ -93,26 +93,26 @@ Exit exit_of_ending(const std::vector<Orphan>& all, std::uint32_t dead) {
 
 }  // namespace
 
-Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std::string& cell) {
+Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std::string& cell, bool offline) {
   const bool ending = !cell.empty();
   const std::uint32_t dead = ending ? cell_of(cell) : 0;
-  if (ending) (void)context.word("roll back what a cell has left");
+  if (ending) context.require_reason("roll back what a cell has left");
   const Databases databases = databases_of(context, flags);
-  std::optional<CellAsked> asked = cell_to_ask(context, flags, ending);
+  std::optional<CellAsked> asked = offline ? std::nullopt : cell_to_ask(context, ending);
   CellAsked* const known = asked ? &*asked : nullptr;
 
-  const std::uint64_t now_ms = now_since_1970_ms();
+  const std::uint64_t now_ms = cli::now_ms();
   std::vector<Orphan> all = find_orphans(databases, known, now_ms);
   if (ending) end_orphans_of(dead, known, all, now_ms);
   context.as_json() ? print_json(context, all, known) : print_text(context, all, known, now_ms);
   if (ending) {
-    fmt::print(context.err, "vow: rolled back what cell {} had left, as {} asked: {}\n", dead, who_am_i(),
-               context.reason);
+    context.report({fmt::format("rolled back what cell {} had left, as {} asked: {}", dead, who_am_i(),
+                                context.reason)});
     return exit_of_ending(all, dead);
   }
   const bool is_any_left =
       std::any_of(all.begin(), all.end(), [](const Orphan& each) { return each.is_left_behind; });
-  const bool is_sure = known != nullptr || all.empty() || flags.coordinator == "none";
+  const bool is_sure = known != nullptr || all.empty() || offline;
   return is_any_left || !is_sure ? Exit::degraded : Exit::ok;
 }
 

@@ -1,14 +1,13 @@
-// vow explain, vow version
+// vow explain
 #include <memory>
 
 #include <fmt/ostream.h>
 
-#include "coordinator/cli/commands.h"
-#include "coordinator/cli/did_you_mean.h"
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/errors/catalog.h"
-#include "coordinator/cli/flags.h"
+#include "coordinator/cli/errors/did_you_mean.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/raft/options.h"
 
 namespace vow::cli {
 namespace {
@@ -44,7 +43,7 @@ Exit explain_all(const Context& context) {
   }
   JsonObject all = json_object();
   all.set("codes", list);
-  context.out << (context.as_json() ? pretty(all) + "\n" : table.text(context.colour));
+  context.out << (context.as_json() ? pretty(all) : table.text(context.colour));
   return Exit::ok;
 }
 
@@ -52,23 +51,10 @@ Exit explain(const Context& context, const std::string& code) {
   if (code.empty()) return explain_all(context);
   const Explanation& entry = wanted(code);
   if (context.as_json()) {
-    context.out << pretty(as_object(entry)) << "\n";
+    context.out << pretty(as_object(entry));
   } else {
     fmt::print(context.out, "{} {}\n{}\n\nWhy: {}\n\nWhat to do: {}\n", entry.code, entry.name, entry.meaning,
                entry.why, entry.todo);
-  }
-  return Exit::ok;
-}
-
-Exit version(const Context& context) {
-  const std::uint32_t records = raft::Options().version;
-  if (context.as_json()) {
-    JsonObject object = json_object();
-    object.set("version", VOW_VERSION);
-    object.set("records", records);
-    context.out << pretty(object) << "\n";
-  } else {
-    fmt::print(context.out, "vow {}, records of version {}\n", VOW_VERSION, records);
   }
   return Exit::ok;
 }
@@ -81,13 +67,6 @@ void add_explain(CLI::App& app, Context& context) {
       add_verb(app, context, "explain", "Explains a code that stands in a message; all, without one",
                "vow explain VOW-2103", [&context, code] { return explain(context, *code); });
   verb->add_option("code", *code, "a code, or a reason's name")->option_text("CODE");
-  add_output_flag(*verb, context);
-}
-
-void add_version(CLI::App& app, Context& context) {
-  CLI::App* verb = add_verb(app, context, "version", "Shows this program's version", "vow version -o json",
-                            [&context] { return version(context); });
-  add_output_flag(*verb, context);
 }
 
 }  // namespace vow::cli

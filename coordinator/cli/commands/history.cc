@@ -3,10 +3,11 @@
 
 #include <fmt/ostream.h>
 
-#include "coordinator/cli/commands.h"
-#include "coordinator/cli/commands/history_query.h"
-#include "coordinator/cli/flags.h"
+#include "coordinator/cli/client/history_query.h"
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/table.h"
+#include "coordinator/cli/format/time.h"
 
 namespace vow::cli {
 namespace {
@@ -24,7 +25,7 @@ struct HistoryFlags {
 };
 
 std::int64_t moment_of(const char* flag, const std::string& ago) {
-  return static_cast<std::int64_t>(now_ms()) - duration_of(flag, ago).count();
+  return now_ms() - duration_of(flag, ago).count();
 }
 
 wire::SearchHistory question_of(const HistoryFlags& flags) {
@@ -80,7 +81,7 @@ Table table_of(const wire::History& found) {
 Exit search(const Context& context, const HistoryFlags& flags) {
   const Past past = ask_for_past(context.client(), "cannot search the history", question_of(flags));
   if (context.as_json()) {
-    context.out << to_json(past.found).pretty() << "\n";
+    context.out << pretty(parse_json(api::to_json(past.found)));
   } else {
     const Table table = table_of(past.found);
     context.out << (table.is_empty() ? "Nothing that has ended fits.\n" : table.text(context.colour));
@@ -90,7 +91,7 @@ Exit search(const Context& context, const HistoryFlags& flags) {
       fmt::print(context.out, ", commits since {}", ago(past.found.commits_since_ms));
     if (past.found.since_ms != 0) context.out << ".\n";
   }
-  for (const std::string& each : past.remarks) fmt::print(context.err, "vow: {}\n", each);
+  for (const std::string& each : past.remarks) context.report({each});
   return past.remarks.empty() ? Exit::ok : Exit::degraded;
 }
 
@@ -102,8 +103,6 @@ void add_history(CLI::App& app, Context& context) {
                             "What has ended, as all members have it on their disks: transactions and sagas",
                             "vow history --name order --state rolled_back --since 24h",
                             [&context, flags] { return search(context, *flags); });
-  add_output_flag(*verb, context);
-  add_at_flag(*verb, context);
   verb->add_option("--name", flags->name, "only those of this name");
   verb->add_option(
       "--state", flags->state,

@@ -1,13 +1,14 @@
-// vow lock list|run|release
+// vow lock list|run|revoke
 #include <memory>
 #include <thread>
 
 #include <fmt/ostream.h>
 
-#include "coordinator/cli/commands.h"
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/commands/lock_run.h"
-#include "coordinator/cli/flags.h"
 #include "coordinator/cli/format/table.h"
+#include "coordinator/cli/format/time.h"
 
 #include "vow/client.h"
 
@@ -24,55 +25,48 @@ struct LockFlags {
   std::string lease = "10s";
   std::string note;
   bool shared = false;
-  std::uint64_t limit = 100;
-  std::uint64_t token = 0;
+  std::int32_t limit = 100;
+  std::int64_t token = 0;
 };
 
-std::vector<std::string> lock_row(const std::string& name, const Json& request) {
-  const bool holds = request.number("token") != 0;
-  const std::string owner = request.text("owner");
-  std::string note = request.text("note");
-  if (!request.text("xid").empty()) note = "transaction " + request.text("xid") + " " + note;
-  if (!request.text("revoked").empty()) note = "revoked by " + request.text("revoked");
+std::vector<std::string> lock_row(const std::string& name, const wire::LockRequestShown& request) {
+  const bool holds = request.token != 0;
+  const std::string owner = request.owner;
+  std::string note = request.note;
+  if (!request.xid.empty()) note = "transaction " + request.xid + " " + note;
+  if (!request.revoked.empty()) note = "revoked by " + request.revoked;
   return {name,
-          fmt::format("{}{}", holds ? "held" : "waiting", request.truth("shared") ? ", shared" : ""),
-          (owner.empty() ? "" : owner + " in ") + request.text("process"),
-          ago(static_cast<std::int64_t>(request.number("asked_ms"))),
-          holds ? request.text_or_number("token") : "",
+          fmt::format("{}{}", holds ? "held" : "waiting", request.shared ? ", shared" : ""),
+          (owner.empty() ? "" : owner + " in ") + request.process,
+          ago(request.asked_ms),
+          holds ? std::to_string(request.token) : "",
           note};
 }
 
 Exit list_locks(const Context& context, const LockFlags& flags) {
-  const Json all = context.client()
-                       .get_from_leader("cannot list locks", fmt::format("/v1/locks?limit={}&prefix={}",
-                                                                         flags.limit, escaped(flags.name)))
-                       .json;
-  if (context.as_json()) {
-    context.out << all.pretty() << "\n";
-    return Exit::ok;
-  }
+  wire::ListLocks request;
+  request.prefix = flags.name;
+  request.limit = flags.limit;
+  const auto reply = context.client().call_leader("cannot list locks", calls::list_locks, request);
   Table table({"LOCK", "STATE", "WHO", "ASKED", "TOKEN", "NOTE"});
-  for (const Json& lock : all.list("locks")) {
-    for (const Json& each : lock.list("queue")) table.row(lock_row(lock.text("name"), each));
-    if (const std::uint64_t more = lock.number("left_out"))
-      table.row({lock.text("name"), "", fmt::format("and {} more", more), "", "", ""});
+  for (const wire::LockShown& lock : reply->locks) {
+    for (const wire::LockRequestShown& each : lock.queue) table.row(lock_row(lock.name, each));
+    if (lock.left_out != 0) table.row({lock.name, "", fmt::format("and {} more", lock.left_out), "", "", ""});
   }
-  context.out << (table.is_empty() ? "No such lock is held.\n" : table.text(context.colour));
-  if (all.list("locks").size() == flags.limit)
-    context.out << "There may be more: give a prefix, or --limit.\n";
+  std::string text = table.is_empty() ? "No such lock is held.\n" : table.text(context.colour);
+  if (std::ssize(reply->locks) == flags.limit) text += "There may be more: give a prefix, or --limit.\n";
+  context.print(reply.json, text);
   return Exit::ok;
 }
 
 Exit revoke_lock(const Context& context, const LockFlags& flags) {
-  JsonObject body = context.word("release a lock");
-  body.set("name", flags.name);
-  body.set("token", flags.token);
-  const Answered answered =
-      context.client().send("cannot release the lock " + flags.name, "POST", "/v1/locks/revoke", body);
-  context.out << (context.as_json() ? answered.json.pretty()
-                                    : "Its holder is being told. The lock is free once the holder has let "
-                                      "go, or after the time of its lease.")
-              << "\n";
+  auto request = context.admin_request<wire::RevokeLock>("revoke a lock");
+  request.name = flags.name;
+  request.token = flags.token;
+  context.print(
+      context.client().call("cannot revoke the lock " + flags.name, calls::revoke_lock, request).json,
+      "Its holder is being told. The lock is free once the holder has let go, or after the time of its "
+      "lease.\n");
   return Exit::ok;
 }
 
@@ -80,10 +74,10 @@ Exit revoke_lock(const Context& context, const LockFlags& flags) {
 std::vector<std::string> client_addresses(const Context& context, const std::string& what) {
   for (int attempt = 0; attempt < 200; ++attempt) {
     std::vector<std::string> all;
-    const Json cluster = context.client().get(what, "/v1/cluster").json;
-    for (const Json& each : cluster.list("members"))
-      if (!each.text("client").empty()) all.push_back(each.text("client"));
-    if (!all.empty() && !cluster.text("leader").empty()) return all;
+    const wire::Cluster cluster = context.client().call(what, calls::show_cluster).body;
+    for (const wire::Member& each : cluster.members)
+      if (!each.client.empty()) all.push_back(each.client);
+    if (!all.empty() && !cluster.leader.empty()) return all;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
   throw CommandFailed({what, "", "no node leads", "See `vow cluster status`.", "VOW-3002"});
@@ -126,17 +120,14 @@ void add_locks(CLI::App& app, Context& context) {
   CLI::App* group = add_group(app, "lock", "Named locks: who holds them, and commands that run under one");
   const auto flags = std::make_shared<LockFlags>();
   const auto verb = [&](const char* name, const char* help, const char* example, auto run) {
-    CLI::App* added = add_verb(*group, context, name, help, example,
-                               [&context, flags, run] { return run(context, *flags); });
-    add_at_flag(*added, context);
-    return added;
+    return add_verb(*group, context, name, help, example,
+                    [&context, flags, run] { return run(context, *flags); });
   };
 
   CLI::App* listed = verb("list", "Lists locks, with those who hold them and those who wait",
                           "vow lock list account/", list_locks);
   listed->add_option("prefix", flags->name, "only those whose names begin so")->option_text("PREFIX");
   listed->add_option("--limit", flags->limit, "at most so many (100)");
-  add_output_flag(*listed, context);
 
   CLI::App* run =
       verb("run", "Runs a command while it holds a lock, and ends the command if the lock is lost",
@@ -152,12 +143,11 @@ void add_locks(CLI::App& app, Context& context) {
                   "the lock is lost after so long without an answer of the cluster (10s)");
   run->add_option("--note", flags->note, "what it is for, as `vow lock list` shows");
 
-  CLI::App* released = verb("release", "Takes a lock away from its holder",
-                            "vow lock release backup --reason 'it hangs'", revoke_lock);
-  released->add_option("name", flags->name, "the lock")->required()->option_text("NAME");
-  released->add_option("--token", flags->token, "only if it is still held under this token");
-  add_reason_flag(*released, context);
-  add_output_flag(*released, context);
+  CLI::App* revoked = verb("revoke", "Takes a lock away from its holder",
+                           "vow lock revoke backup --reason 'it hangs'", revoke_lock);
+  revoked->add_option("name", flags->name, "the lock")->required()->option_text("NAME");
+  revoked->add_option("--token", flags->token, "only if it is still held under this token");
+  as_admin_action(revoked, context);
 }
 
 }  // namespace vow::cli

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "coordinator/cli/error.h"
+#include "coordinator/cli/errors/error.h"
 
 namespace vow::cli {
 namespace {

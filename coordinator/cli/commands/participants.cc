@@ -1,67 +1,61 @@
 // vow participants
 #include <fmt/ostream.h>
 
-#include "coordinator/cli/commands.h"
-#include "coordinator/cli/flags.h"
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 namespace {
 
-void print_resources(const Context& context, const std::vector<Json>& resources) {
+void print_resources(const Context& context, const std::vector<wire::ResourceShown>& resources) {
   Table table({"RESOURCE", "INSTANCES", "BACKLOG", "FAILING", "OLDEST", "DONE"});
-  for (const Json& each : resources) {
-    table.row({each.text("resource"), std::to_string(each.number("instances")),
-               std::to_string(each.number("backlog")), std::to_string(each.number("failing")),
-               about(each.number("oldest_ms")), std::to_string(each.number("done"))});
+  for (const wire::ResourceShown& each : resources) {
+    table.row({each.resource, std::to_string(each.instances), std::to_string(each.backlog),
+               std::to_string(each.failing), about(each.oldest_ms), std::to_string(each.done)});
   }
   context.out << (table.is_empty() ? "No resource is served.\n" : table.text(context.colour));
 }
 
-void print_sessions(const Context& context, const std::vector<Json>& sessions) {
+void print_sessions(const Context& context, const std::vector<wire::SessionShown>& sessions) {
   Table table({"SESSION", "PROCESS", "SERVES", "POLLING", "SILENT", "IN FLIGHT", "QUEUED"});
-  for (const Json& each : sessions) {
+  for (const wire::SessionShown& each : sessions) {
     std::string serves;
-    for (const Json& served : each.list("serves"))
-      serves += (serves.empty() ? "" : " ") + served.text("resource");
-    if (const auto more = each.number_or_0("serves_left_out"); more > 0)
-      serves += fmt::format(" and {} more", more);
-    table.row({each.text("session"), each.text("process"), serves, each.truth("polling") ? "yes" : "no",
-               about(each.number("silent_ms")), std::to_string(each.number("in_flight")),
-               std::to_string(each.number("queued"))});
+    for (const wire::Served& served : each.serves) serves += (serves.empty() ? "" : " ") + served.resource;
+    if (const auto more = each.serves_left_out; more > 0) serves += fmt::format(" and {} more", more);
+    table.row({std::to_string(each.session), each.process, serves, each.polling ? "yes" : "no",
+               about(each.silent_ms), std::to_string(each.in_flight), std::to_string(each.queued)});
   }
   context.out << "\n" << (table.is_empty() ? "No process is connected.\n" : table.text(context.colour));
 }
 
-std::string troubles_of(const std::vector<Json>& resources) {
+std::string troubles_of(const std::vector<wire::ResourceShown>& resources) {
   std::string troubles;
-  for (const Json& each : resources) {
-    const std::string name = cleaned(each.text("resource"));
-    if (each.number("backlog") > 0 && each.number("instances") == 0)
-      troubles +=
-          fmt::format("{} commands wait for {}, and no process serves it.\n", each.number("backlog"), name);
-    if (each.number("failing") > 0)
+  for (const wire::ResourceShown& each : resources) {
+    const std::string name = cleaned(each.resource);
+    if (each.backlog > 0 && each.instances == 0)
+      troubles += fmt::format("{} commands wait for {}, and no process serves it.\n", each.backlog, name);
+    if (each.failing > 0)
       troubles +=
           fmt::format("{} commands for {} failed and are repeated: see `vow tx list --resource {}`.\n",
-                      each.number("failing"), name, name);
+                      each.failing, name, name);
   }
   return troubles;
 }
 
 Exit participants(const Context& context) {
   const Client client = context.client();
-  const Json resources = client.get_from_leader("cannot show resources", "/v1/resources").json;
-  const Json sessions = client.get_from_leader("cannot show sessions", "/v1/sessions").json;
-  const std::string troubles = troubles_of(resources.list("resources"));
+  const auto resources = client.call_leader("cannot show resources", calls::list_resources);
+  const auto sessions = client.call_leader("cannot show sessions", calls::list_sessions);
+  const std::string troubles = troubles_of(resources->resources);
   if (context.as_json()) {
-    JsonObject both = json_object();
-    both.set("resources", resources.member("resources"));
-    both.set("sessions", sessions.member("sessions"));
-    context.out << pretty(both) << "\n";
+    JsonObject both = *resources.json;
+    for (const auto& [key, value] : *sessions.json) both.set(key, value);
+    context.out << pretty(both);
   } else {
-    print_resources(context, resources.list("resources"));
-    print_sessions(context, sessions.list("sessions"));
+    print_resources(context, resources->resources);
+    print_sessions(context, sessions->sessions);
     context.out << troubles;
   }
   return troubles.empty() ? Exit::ok : Exit::degraded;
@@ -70,12 +64,9 @@ Exit participants(const Context& context) {
 }  // namespace
 
 void add_participants(CLI::App& app, Context& context) {
-  CLI::App* verb =
-      add_verb(app, context, "participants",
-               "Resources with their backlog, and the processes that serve them (exit 2 if one lags)",
-               "vow participants -o json", [&context] { return participants(context); });
-  add_output_flag(*verb, context);
-  add_at_flag(*verb, context);
+  add_verb(app, context, "participants",
+           "Resources with their backlog, and the processes that serve them (exit 2 if one lags)",
+           "vow participants -o json", [&context] { return participants(context); });
 }
 
 }  // namespace vow::cli

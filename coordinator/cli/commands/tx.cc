@@ -1,18 +1,20 @@
-// vow tx list|show|watch|retry|resolve
+// vow tx list|show|watch|retry|rollback|resolve
 #include "coordinator/cli/format/tx.h"
 
 #include <chrono>
 #include <memory>
 #include <thread>
+#include <utility>
 
-#include <fmt/ostream.h>
+#include <fmt/format.h>
 
-#include "coordinator/cli/commands.h"
-#include "coordinator/cli/commands/history_query.h"
-#include "coordinator/cli/flags.h"
+#include "coordinator/cli/client/history_query.h"
+#include "coordinator/cli/client/ids.h"
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/flags.h"
+#include "coordinator/cli/errors/catalog.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/common/base/units.h"
-#include "coordinator/common/types/xid.h"
+#include "coordinator/cli/format/time.h"
 
 namespace vow::cli {
 namespace {
@@ -24,107 +26,122 @@ struct TransactionFlags {
   std::string branch;
   std::string state;
   std::string resource;
-  std::uint64_t limit = 100;
-  std::string patience = "60s";
-  std::string pause = "500ms";
+  std::int32_t limit = 100;
+  std::string timeout = "60s";
+  std::string interval = "500ms";
   bool committed = false;
   bool rolled_back = false;
 };
 
-std::string path_of(const TransactionFlags& flags) {
-  if (!txn::parse_xid(flags.xid)) {
-    throw CommandFailed({fmt::format("'{}' is no xid", flags.xid), "",
-                         "an xid has 40 characters of 0-9 and a-v",
-                         "`vow tx list` shows those of open transactions.", "VOW-4005"});
-  }
-  return "/v1/transactions/" + flags.xid;
-}
-
-std::string query_of(const TransactionFlags& flags) {
-  std::string query = fmt::format("?limit={}", flags.limit);
-  if (!flags.state.empty()) query += "&state=" + escaped(flags.state);
-  if (!flags.resource.empty()) query += "&resource=" + escaped(flags.resource);
-  return query;
-}
-
 Exit list(const Context& context, const TransactionFlags& flags) {
-  const Answered answered =
-      context.client().get_from_leader("cannot list transactions", "/v1/transactions" + query_of(flags));
-  const bool leading = answered.json.truth("leading");
-  if (context.as_json()) {
-    context.out << answered.json.pretty() << "\n";
-  } else {
-    Table table({"XID", "STATE", "BEGUN", "BRANCHES", "WAITING FOR"});
-    for (const Json& each : answered.json.list("transactions")) {
-      const std::uint64_t begun = each.number("begun_ms");
-      table.row({each.text("xid"), each.text("state"),
-                 about(now_ms() > begun ? now_ms() - begun : 0) + " ago",
-                 std::to_string(each.list("branches").size()), each.text("waiting_for")});
-    }
-    context.out << (table.is_empty() ? "No transaction fits.\n" : table.text(context.colour));
-  }
-  if (leading) return Exit::ok;
-  fmt::print(context.err,
-             "vow: the node at {} does not lead and cannot see open transactions: this list is partial\n",
-             to_string(answered.by));
+  wire::ListTransactions request;
+  request.limit = flags.limit;
+  if (!flags.state.empty()) request.__set_state(flags.state);
+  if (!flags.resource.empty()) request.__set_resource(flags.resource);
+  const Client client = context.client();
+  auto reply = client.call_leader("cannot list transactions", calls::list_transactions, request);
+  add_names(client, reply.node, reply.body.transactions);
+  Table table({"XID", "NAME", "STATE", "BEGUN", "BRANCHES", "WAITING FOR"});
+  for (const wire::TransactionShown& each : reply->transactions)
+    table.row({each.xid, each.name, each.state, ago(each.begun_ms), std::to_string(each.branches.size()),
+               each.waiting_for});
+  context.print(reply.json, table.is_empty() ? "No transaction fits.\n" : table.text(context.colour));
+  if (reply->leading) return Exit::ok;
+  context.report(
+      {fmt::format("the node at {} does not lead and cannot see open transactions: this list is partial",
+                   to_string(reply.node))});
   return Exit::degraded;
 }
 
 Exit show(const Context& context, const TransactionFlags& flags) {
-  // The leader knows what is open, and what has ended lately.
-  const Json transaction = find_also_in_past(
-      context, wire::Kind::transaction, flags.xid, path_of(flags),
-      [](const Json& known) { return !is_over(known) || known.number_or_0("ended_ms") != 0; });
-  if (context.as_json())
-    context.out << transaction.pretty() << "\n";
-  else
-    context.out << describe(transaction, now_ms(), context.colour);
-  return transaction.text("state") == "unknown" ? Exit::unknown : Exit::ok;
+  const auto transaction = find_transaction(context, resolve_xid(context, flags.xid, IdUse::query));
+  context.print(transaction.json, describe(transaction.body, now_ms(), context.colour));
+  return transaction->state == "unknown" ? Exit::unknown : Exit::ok;
 }
 
 // A watcher is told again when this text changes. It contains no times, since they alone are no news.
-std::string news_of(const Json& transaction) {
-  std::string news = transaction.text("state");
-  for (const Json& branch : transaction.list("branches"))
-    news += fmt::format("\n{} {} {}", branch.text("standing"), branch.number("attempts"),
-                        branch.text("last_error"));
+std::string news_of(const wire::TransactionShown& transaction) {
+  std::string news = transaction.state;
+  for (const wire::BranchShown& branch : transaction.branches)
+    news += fmt::format("\n{} {} {}", branch.standing, branch.attempts, branch.last_error);
   return news;
 }
 
 // One line whenever something changes.
 Exit watch(const Context& context, const TransactionFlags& flags) {
-  const std::string path = path_of(flags);
+  wire::Transaction request;
+  request.xid = resolve_xid(context, flags.xid, IdUse::query);
   const Client client = context.client();
-  const auto end = std::chrono::steady_clock::now() + duration_of("--for", flags.patience);
-  const milliseconds pause = duration_of("--every", flags.pause);
+  const auto end = std::chrono::steady_clock::now() + duration_of("--timeout", flags.timeout);
+  const milliseconds interval = duration_of("--interval", flags.interval);
   std::string last;
   while (true) {
-    const Json json =
-        client.get_from_leader(fmt::format("cannot watch transaction {}", flags.xid), path).json;
-    const std::string state = json.text("state");
-    const std::string waiting_for = cleaned(json.text("waiting_for"));
-    const std::string line =
-        waiting_for.empty() ? state : fmt::format("{}: waiting for {}", state, waiting_for);
-    const std::string news = news_of(json);
-    if (news != last) context.out << (context.as_json() ? json.pretty() : line) << std::endl;
-    last = news;
-    if (is_over(json)) return Exit::ok;
-    if (std::chrono::steady_clock::now() + pause > end) {
-      fmt::print(context.err, "vow: transaction {} is not over after {}\n", flags.xid, flags.patience);
-      return is_decided(state) ? Exit::degraded : Exit::unknown;
+    const auto reply =
+        client.call_leader("cannot watch transaction " + request.xid, calls::show_transaction, request);
+    if (const std::string news = news_of(reply.body); std::exchange(last, news) != news) {
+      const std::string waiting =
+          reply->waiting_for.empty() ? "" : ": waiting for " + cleaned(reply->waiting_for);
+      context.print(reply.json, reply->state + waiting + "\n");
+      context.out.flush();
     }
-    std::this_thread::sleep_for(pause);
+    if (is_over(reply.body)) return Exit::ok;
+    if (std::chrono::steady_clock::now() + interval > end) {
+      context.report({fmt::format("transaction {} is not over after {}", request.xid, flags.timeout)});
+      return is_decided(reply->state) ? Exit::degraded : Exit::unknown;
+    }
+    std::this_thread::sleep_for(interval);
   }
 }
 
 Exit retry(const Context& context, const TransactionFlags& flags) {
-  const JsonObject word = context.word("retry a transaction's branches");
-  const Answered answered = context.client().send(fmt::format("cannot retry transaction {}", flags.xid),
-                                                  "POST", path_of(flags) + "/retry", word);
-  if (context.as_json())
-    context.out << answered.json.pretty() << "\n";
-  else
-    fmt::print(context.out, "Its branches are being tried again. See: vow tx watch {}\n", flags.xid);
+  auto request = context.admin_request<wire::Retry>("retry a transaction's branches");
+  request.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
+  context.print(
+      context.client().call("cannot retry transaction " + request.xid, calls::retry_branches, request).json,
+      fmt::format("Its branches are being tried again. See: vow tx watch {}\n", request.xid));
+  return Exit::ok;
+}
+
+CommandFailed not_rolled_back(const std::string& what, const std::string& xid, const wire::Answer& answer) {
+  const std::string remedy = "See: vow tx show " + xid;
+  switch (answer.verdict) {
+    case wire::Verdict::committed:
+      return CommandFailed({what, "", "it is already committed", remedy, "VOW-3004"});
+    case wire::Verdict::nothing_to_commit:
+      return CommandFailed({what, "", "it was read-only and has already finished", remedy, "VOW-3004"});
+    case wire::Verdict::pending:
+    case wire::Verdict::unknown:
+      return CommandFailed({what, "", "its outcome is not known yet, and it may still commit",
+                            "See: vow tx watch " + xid, code_of(txn::Verdict::unknown)},
+                           Exit::unknown);
+    default:
+      return CommandFailed({what, "",
+                            fmt::format("the cluster responded with `{}`", to_string(answer.verdict)), remedy,
+                            code_of(static_cast<txn::Verdict>(answer.verdict))});
+  }
+}
+
+Exit roll_back(const Context& context, const TransactionFlags& flags) {
+  context.require_reason("roll back a transaction");
+  wire::Question question;
+  question.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
+  const std::string what = "cannot roll back transaction " + question.xid;
+  const Client client = context.client();
+  // A rollback is idempotent, so only a prior query tells whether the transaction was already rolled back.
+  auto reply = client.call(what, calls::outcome, question);
+  const bool was_open = reply->verdict == wire::Verdict::open;
+  if (was_open) {
+    wire::Rollback request;
+    request.xid = question.xid;
+    request.__set_why(fmt::format("{} (operator {})", context.reason, who_am_i()));
+    reply = client.call(what, calls::rollback, request);
+  }
+  if (reply->verdict != wire::Verdict::rolled_back) throw not_rolled_back(what, question.xid, reply.body);
+  std::string text =
+      fmt::format("Transaction {} {} rolled back.\n", question.xid, was_open ? "is" : "was already");
+  if (reply->unfinished > 0)
+    text += fmt::format("Unconfirmed branches: {}. See: vow tx watch {}\n", reply->unfinished, question.xid);
+  context.print(reply.json, text);
   return Exit::ok;
 }
 
@@ -135,16 +152,15 @@ Exit resolve_branch(const Context& context, const TransactionFlags& flags) {
                          "Look into the branch's database first: this records what you found there.",
                          "VOW-4005"});
   }
-  JsonObject body = context.word("resolve a branch");
-  body.set("committed", flags.committed);
-  const Answered answered = context.client().send(
-      fmt::format("cannot resolve branch {} of transaction {}", flags.branch, flags.xid), "POST",
-      fmt::format("{}/branches/{}/force", path_of(flags), escaped(flags.branch)), body);
-  if (context.as_json())
-    context.out << answered.json.pretty() << "\n";
-  else
-    fmt::print(context.out, "Branch {} of {} is recorded as {}, forced by {}.\n", flags.branch, flags.xid,
-               flags.committed ? "committed" : "rolled back", who_am_i());
+  auto request = context.admin_request<wire::Force>("resolve a branch");
+  request.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
+  request.branch = flags.branch;
+  request.committed = flags.committed;
+  const std::string what =
+      fmt::format("cannot resolve branch {} of transaction {}", flags.branch, request.xid);
+  context.print(context.client().call(what, calls::force, request).json,
+                fmt::format("Branch {} of {} is recorded as {}, forced by {}.\n", flags.branch, request.xid,
+                            flags.committed ? "committed" : "rolled back", request.who));
   return Exit::ok;
 }
 
@@ -155,14 +171,13 @@ void add_transactions(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<TransactionFlags>();
   const auto verb = [&](const char* name, const char* help, const char* example,
                         Exit (*run)(const Context&, const TransactionFlags&)) {
-    CLI::App* added =
-        add_verb(*tx, context, name, help, example, [&context, flags, run] { return run(context, *flags); });
-    add_output_flag(*added, context);
-    add_at_flag(*added, context);
-    return added;
+    return add_verb(*tx, context, name, help, example,
+                    [&context, flags, run] { return run(context, *flags); });
   };
   const auto with_xid = [&](CLI::App* added) {
-    added->add_option("xid", flags->xid, "the transaction")->required()->option_text("XID");
+    added->add_option("xid", flags->xid, "the transaction's ID, or its last characters")
+        ->required()
+        ->option_text("XID");
     return added;
   };
 
@@ -176,16 +191,22 @@ void add_transactions(CLI::App& app, Context& context) {
 
   with_xid(verb("show", "Says what a transaction waits for, and why",
                 "vow tx show 0p3k2e00001g8002nq4v6s1f00g000001000000a", show));
-  CLI::App* watched = with_xid(verb("watch", "Says so again whenever it changes, until it is over",
-                                    "vow tx watch 0p3k2e00001g8002nq4v6s1f00g000001000000a --for 5m", watch));
-  watched->add_option("--for", flags->patience,
+  CLI::App* watched =
+      with_xid(verb("watch", "Says so again whenever it changes, until it is over",
+                    "vow tx watch 0p3k2e00001g8002nq4v6s1f00g000001000000a --timeout 5m", watch));
+  watched->add_option("--timeout", flags->timeout,
                       "how long (60s); then the exit status is 2, or 3 if nothing is decided");
-  watched->add_option("--every", flags->pause, "how often to look (500ms)");
+  watched->add_option("--interval", flags->interval, "how often to look (500ms)");
 
   CLI::App* retried =
       with_xid(verb("retry", "Tries failing branches again at once",
                     "vow tx retry 0p3k2e00001g8002nq4v6s1f00g000001000000a --reason 'disk replaced'", retry));
-  add_reason_flag(*retried, context);
+  as_admin_action(retried, context);
+
+  CLI::App* rolled_back = with_xid(
+      verb("rollback", "Rolls back an open transaction (exit 1 if it is already committed)",
+           "vow tx rollback 0p3k2e00001g8002nq4v6s1f00g000001000000a --reason 'client hangs'", roll_back));
+  as_admin_action(rolled_back, context);
 
   CLI::App* resolved = with_xid(verb(
       "resolve", "Records what became of a branch that cannot finish, after you ended it in its database",
@@ -197,7 +218,7 @@ void add_transactions(CLI::App& app, Context& context) {
       ->option_text("BRANCH");
   resolved->add_flag("--committed", flags->committed, "its work is in the database");
   resolved->add_flag("--rolled-back", flags->rolled_back, "its work is not in the database");
-  add_reason_flag(*resolved, context);
+  as_admin_action(resolved, context);
 }
 
 }  // namespace vow::cli

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/cli/config/config_keys.h"
-#include "coordinator/cli/did_you_mean.h"
+#include "coordinator/cli/errors/did_you_mean.h"
 #include "coordinator/common/base/strings.h"
 
 namespace vow::cli {

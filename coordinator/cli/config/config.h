@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "coordinator/cli/config/config_file.h"
-#include "coordinator/cli/error.h"
+#include "coordinator/cli/errors/error.h"
 #include "coordinator/common/base/result.h"
 #include "coordinator/server/serve_config.h"
 

@@ -1,113 +1,99 @@
 #include "coordinator/cli/config/config_file.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
+#include <sstream>
 
 #include <fmt/format.h>
+#include <toml++/toml.h>
+
+#include "coordinator/cli/config/config_keys.h"
+#include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
 namespace {
 
-std::string_view trimmed(std::string_view text) {
-  const std::size_t from = text.find_first_not_of(" \t\r");
-  if (from == std::string_view::npos) return {};
-  return text.substr(from, text.find_last_not_of(" \t\r") - from + 1);
-}
+using TomlLeaves = std::multimap<toml::source_index, std::pair<std::string, const toml::node*>>;  // by line
 
-// Up to a # that stands at the beginning or after a blank, outside of quotes.
-std::string_view without_comment(std::string_view line) {
-  char quote = 0;
-  for (std::size_t i = 0; i < line.size(); ++i) {
-    const char c = line[i];
-    if (quote != 0) {
-      if (c == quote) quote = 0;
-    } else if (c == '"' || c == '\'') {
-      quote = c;
-    } else if (c == '#' && (i == 0 || line[i - 1] == ' ' || line[i - 1] == '\t')) {
-      return line.substr(0, i);
-    }
+void collect_leaves(const toml::table& table, const std::string& prefix, TomlLeaves& leaves) {
+  for (const auto& [name, node] : table) {
+    const std::string key = prefix + std::string(name.str());
+    if (node.is_table())
+      collect_leaves(*node.as_table(), key + ".", leaves);
+    else
+      leaves.emplace(node.source().begin.line, std::pair(key, &node));
   }
-  return line;
 }
 
-// "text", 'text' or text. Nothing inside of quotes is special.
-std::optional<std::string> unquoted(std::string_view value) {
-  if (value.empty()) return std::string();
-  const char quote = value.front();
-  if (quote != '"' && quote != '\'') {
-    if (value.find_first_of("\"'") != std::string_view::npos) return std::nullopt;
-    return std::string(value);
+// Returns the value as a flag would give it, or nothing if no setting has its type.
+std::optional<std::string> flag_value(const toml::node& node) {
+  if (const auto* integer = node.as_integer()) return std::to_string(integer->get());
+  if (const auto* boolean = node.as_boolean()) return boolean->get() ? "true" : "false";
+  if (!node.is_array()) return node.value_exact<std::string>();
+  std::vector<std::string> elements;
+  for (const toml::node& element : *node.as_array()) {
+    if (!element.is_string()) return std::nullopt;
+    elements.push_back(element.as_string()->get());
   }
-  if (value.size() < 2 || value.back() != quote) return std::nullopt;
-  value = value.substr(1, value.size() - 2);
-  if (value.find(quote) != std::string_view::npos) return std::nullopt;
-  return std::string(value);
+  return fmt::format("{}", fmt::join(elements, ","));
 }
 
-// A list in brackets becomes its elements with commas between them.
-std::optional<std::string> value_of(std::string_view text) {
-  if (text.empty() || text.front() != '[') return unquoted(text);
-  const std::size_t close = text.find(']');
-  // An address of version 6 begins with a bracket as well.
-  if (close != text.size() - 1) return unquoted(text);
-  text = trimmed(text.substr(1, text.size() - 2));
-  std::string joined;
-  while (!text.empty()) {
-    const std::size_t comma = text.find(',');
-    const auto element = unquoted(trimmed(text.substr(0, comma)));
-    if (!element) return std::nullopt;
-    if (!element->empty()) joined += (joined.empty() ? "" : ",") + *element;
-    text = comma == std::string_view::npos ? std::string_view() : text.substr(comma + 1);
-  }
-  return joined;
-}
-
-bool is_name(std::string_view name) {
-  constexpr std::string_view allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
-  return !name.empty() && name.find_first_not_of(allowed) == std::string_view::npos;
-}
-
-Complaint bad_line(std::string_view line, const std::string& origin) {
-  return {fmt::format("cannot read `{}`", line), origin, "it is neither `key = value` nor `[section]`",
-          "Write a line such as `client.listen = 127.0.0.1:7400`, quotes on both sides or none.", "VOW-1001"};
+std::string toml_string(const std::string& text) {
+  const toml::value<std::string> value(text);
+  std::ostringstream out;
+  out << toml::toml_formatter(value, toml::format_flags::allow_unicode_strings);
+  return out.str();
 }
 
 }  // namespace
 
 ParsedFile parse_config_file(std::string_view text, std::string_view path) {
   ParsedFile parsed;
-  std::string section;
-  std::map<std::string, std::string> seen;  // key to where
-  std::size_t number = 0;
-  while (!text.empty()) {
-    const std::size_t end = text.find('\n');
-    const std::string_view line = trimmed(without_comment(text.substr(0, end)));
-    text = end == std::string_view::npos ? std::string_view() : text.substr(end + 1);
-    const std::string origin = fmt::format("{}:{}", path, ++number);
-    if (line.empty()) continue;
-
-    if (line.front() == '[' && line.back() == ']' && is_name(line.substr(1, line.size() - 2))) {
-      section = std::string(line.substr(1, line.size() - 2)) + ".";
-      continue;
-    }
-    const std::size_t equals = line.find('=');
-    const std::string_view name = trimmed(line.substr(0, equals));
-    const auto value =
-        equals == std::string_view::npos ? std::nullopt : value_of(trimmed(line.substr(equals + 1)));
-    if (!is_name(name) || !value) {
-      parsed.complaints.push_back(bad_line(line, origin));
-      continue;
-    }
-    const std::string key = section + std::string(name);
-    const auto [before, is_new] = seen.try_emplace(key, origin);
-    if (is_new)
-      parsed.given.push_back({key, *value, origin});
-    else
+  toml::table root;
+  try {
+    root = toml::parse(text);
+  } catch (const toml::parse_error& error) {
+    parsed.complaints.push_back(
+        {"invalid TOML", fmt::format("{}:{}", path, error.source().begin.line),
+         std::string(error.description()),
+         R"(Set each key once and quote strings, as in `client.listen = "127.0.0.1:7400"`.)", "VOW-1001"});
+  }
+  TomlLeaves leaves;
+  collect_leaves(root, "", leaves);
+  for (const auto& [line, leaf] : leaves) {
+    const auto& [key, node] = leaf;
+    const std::string origin = fmt::format("{}:{}", path, line);
+    const auto value = flag_value(*node);
+    // TOML distinguishes `a.b` from `"a.b"`, but both name the same setting.
+    const auto earlier = std::ranges::find(parsed.given, key, &Given::key);
+    if (!value)
+      parsed.complaints.push_back({fmt::format("{} has an unsupported type", key), origin, "",
+                                   "Use a string, an integer, a boolean or an array of strings.",
+                                   "VOW-1001"});
+    else if (earlier != parsed.given.end())
       parsed.complaints.push_back({fmt::format("{} is set twice", key), origin,
-                                   fmt::format("it was set at {} before", before->second),
+                                   fmt::format("it was set at {} before", earlier->origin),
                                    "Keep one of the two.", "VOW-1001"});
+    else
+      parsed.given.push_back({key, *value, origin});
   }
   return parsed;
+}
+
+std::string to_toml(const std::string& key, const std::string& value) {
+  // `delivery.policy` is a value and so cannot also be a table. A quoted key avoids the conflict.
+  if (const std::string_view resource = resource_of_policy_key(key); !resource.empty())
+    return fmt::format("delivery.{} = {}", toml_string(fmt::format("policy.{}", resource)),
+                       toml_string(value));
+  const Kind kind = find_key(key)->kind;
+  if (kind == Kind::yes_no) return fmt::format("{} = {}", key, value);
+  if (kind == Kind::count) return fmt::format("{} = {}", key, parse_number(value).value());
+  if (kind != Kind::addresses) return fmt::format("{} = {}", key, toml_string(value));
+  const std::vector<Endpoint> addresses = parse_endpoints(value).value();
+  std::vector<std::string> elements;
+  for (const Endpoint& address : addresses) elements.push_back(toml_string(to_string(address)));
+  return fmt::format("{} = [{}]", key, fmt::join(elements, ", "));
 }
 
 }  // namespace vow::cli

@@ -1,18 +1,11 @@
-// The form of the configuration file: lines of `key = value`, TOML-like.
-//
-//   # a comment
-//   node.data = "/var/lib/vow"     # a dotted key; quotes are needed only around blanks and #
-//   [client]                       # a section: what follows is client.…
-//   listen = 0.0.0.0:7400
-//   [cluster]
-//   initial = ["a:7401", "b:7401", "c:7401"]     # as is a:7401,b:7401,c:7401
+// Reads the TOML configuration file as a flat list of settings, and formats settings as TOML.
 #pragma once
 
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "coordinator/cli/error.h"
+#include "coordinator/cli/errors/error.h"
 
 namespace vow::cli {
 
@@ -27,9 +20,12 @@ struct Given {
 
 struct ParsedFile {
   std::vector<Given> given;
-  std::vector<Complaint> complaints;  // lines that are none of the above, and keys given twice
+  std::vector<Complaint> complaints;  // syntax errors, unsupported types and duplicate keys
 };
 
+// Joins nested keys with dots and the elements of an array with commas. Settings are in the order of their lines.
 [[nodiscard]] ParsedFile parse_config_file(std::string_view text, std::string_view path);
+// Formats a valid setting as `key = value`.
+[[nodiscard]] std::string to_toml(const std::string& key, const std::string& value);
 
 }  // namespace vow::cli

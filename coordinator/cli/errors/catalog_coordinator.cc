@@ -17,7 +17,7 @@ constexpr std::string_view participants = "The participant SDK";
 
 const Explanation entries[] = {
     {starting, "VOW-1001", "unreadable configuration", "A line of the configuration file cannot be read.",
-     "It is neither `key = value` nor `[section]`, quotes do not match, or a key is set twice.",
+     "The file is not valid TOML, a value has an unsupported type, or a key is set twice.",
      "Correct the line; `vow config validate FILE` checks the whole file."},
     {starting, "VOW-1002", "unknown key", "A key, flag or variable is not known.",
      "The name is misspelled, or belongs to another version. Vow does not start with a setting that would "
@@ -47,7 +47,7 @@ const Explanation entries[] = {
      "a node with an empty directory and cluster.join = true, and add it. If the cell has only this node, "
      "start it from a copy of the whole directory that was made while the node was stopped. Decisions that "
      "are newer than the copy are lost. So first, with the node still down, list what the databases hold "
-     "prepared (`vow doctor --orphans --coordinator none`). If one of them has committed a transaction, "
+     "prepared (`vow doctor --orphans --offline`). If one of them has committed a transaction, "
      "commit its other branches by hand. Without a copy, end all prepared branches in this way. Then start "
      "with an empty directory, which begins a new cell."},
     {starting, "VOW-1009", "store of a newer version", "The disk was last written by a newer version of Vow.",
@@ -239,7 +239,8 @@ const Explanation entries[] = {
      "They are not running, or listen elsewhere: a node's HTTP address is 127.0.0.1:7480 unless http.listen "
      "says "
      "otherwise.",
-     "Start one (`vow serve --dev`), or name others with --at or VOW_AT, several with commas between them."},
+     "Start one (`vow serve --dev`), or name others with --endpoints or VOW_ENDPOINTS, several with commas "
+     "between them."},
     {commands, "VOW-4002", "no reason given", "A change was asked for without saying why.",
      "Manual changes are recorded with the operator's name and the reason, so that they can be understood "
      "later.",
@@ -265,7 +266,7 @@ const Explanation entries[] = {
      "No process serves the resource. Or none can end the branch, because another role prepared it or the "
      "server has not closed a lost connection yet. Or its coordinator is gone.",
      "Start a process that serves the resource, and read its log. If the branch's cell is lost for ever, "
-     "`vow doctor --orphans --cell ID --reason TEXT` rolls back what it has prepared."},
+     "`vow doctor --orphans --cluster-id ID --reason TEXT` rolls back what it has prepared."},
     {commands, "VOW-4011", "half done",
      "One branch of a committed transaction is committed in its database, and another one is still prepared.",
      "The causes are those of an orphan (VOW-4010). Until the branch is ended, the databases contradict each "
@@ -287,7 +288,7 @@ const Explanation entries[] = {
      "A transaction could not begin: no coordinator that leads was found within its timeout.",
      "The cluster is down or has no majority, the addresses are wrong, or the network does not reach it.",
      "Check with `vow cluster status` that the cluster runs, and that client_options::coordinators or "
-     "VOW_COORDINATORS name its members. The transaction had no effect and can be run again."},
+     "VOW_ENDPOINTS name its members. The transaction had no effect and can be run again."},
     {participants, "VOW-5002", "stopped",
      "A transaction did not begin, because a stop was requested through its stop token.",
      "The program stops, or gave up waiting.", "Nothing. The transaction had no effect."},

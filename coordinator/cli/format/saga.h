@@ -4,10 +4,10 @@
 #include <cstdint>
 #include <string>
 
-#include "coordinator/cli/json.h"
+#include "thrift/gen/client/client_types.h"
 
 namespace vow::cli {
 
-[[nodiscard]] std::string describe_saga(const Json& saga, std::uint64_t now_ms, bool colour);
+[[nodiscard]] std::string describe_saga(const wire::SagaShown& saga, std::int64_t now_ms, bool colour);
 
 }  // namespace vow::cli

@@ -26,7 +26,7 @@ std::optional<Fault> fault_of_prepared(const LookedAt& in, const PreparedBranch&
   if (outcome == Outcome::not_ours && is_past) {
     fault.what = fmt::format("prepared by cell {}, which is not the one that was asked", xid->cell);
     fault.todo =
-        "ask that cell with --coordinator; if it is gone for ever, see `vow doctor --orphans --cell`";
+        "ask that cell with --endpoints; if it is gone for ever, see `vow doctor --orphans --cluster-id`";
     return fault;
   }
   if (outcome == Outcome::transaction_committed) {

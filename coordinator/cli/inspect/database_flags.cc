@@ -1,7 +1,6 @@
 #include "coordinator/cli/inspect/database_flags.h"
 
 #include <algorithm>
-#include <chrono>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -12,11 +11,6 @@
 
 namespace vow::cli {
 namespace {
-
-std::string variable(const Context& context, const char* name) {
-  const auto found = context.environment.find(name);
-  return found == context.environment.end() ? std::string() : found->second;
-}
 
 std::vector<std::string> words_in(const std::string& text) {
   std::istringstream in(text);
@@ -35,14 +29,11 @@ void add_database_flags(CLI::App& verb, DatabaseFlags& flags) {
           "for MySQL")
       ->allow_extra_args(false)
       ->option_text("URL");
-  verb.add_option("--coordinator", flags.coordinator,
-                  "where clients call its nodes (else VOW_COORDINATORS, else 127.0.0.1:7400)")
-      ->option_text("HOST:PORT,...");
 }
 
 Databases databases_of(const Context& context, const DatabaseFlags& flags) {
   const bool by_flag = !flags.urls.empty();
-  const std::vector<std::string> urls = by_flag ? flags.urls : words_in(variable(context, "VOW_DB"));
+  const std::vector<std::string> urls = by_flag ? flags.urls : words_in(context.variable("VOW_DB"));
   if (urls.empty()) {
     throw CommandFailed({"no database is named", "--db", "",
                          "For example: --db postgresql://vow@db.example/shop --db sqlite:/var/lib/shop.db",
@@ -55,28 +46,9 @@ Databases databases_of(const Context& context, const DatabaseFlags& flags) {
     if (!parsed)
       throw CommandFailed(
           {"a database cannot be understood", by_flag ? "--db" : "VOW_DB", parsed.error(), "", "VOW-4005"});
-    all.push_back(participant_database(*std::move(parsed), variable(context, "VOW_DB_PASSWORD")));
+    all.push_back(participant_database(*std::move(parsed), context.variable("VOW_DB_PASSWORD")));
   }
   return all;
-}
-
-std::vector<Endpoint> coordinators_of(const Context& context, const DatabaseFlags& flags) {
-  const std::string given = variable(context, "VOW_COORDINATORS");
-  const bool by_variable = flags.coordinator.empty() && !given.empty();
-  const std::string text = !flags.coordinator.empty() ? flags.coordinator
-                           : by_variable              ? given
-                                                      : "127.0.0.1:7400";
-  const auto endpoints = parse_endpoints(text);
-  if (endpoints && !endpoints->empty()) return *endpoints;
-  throw CommandFailed({fmt::format("cannot use '{}'", text),
-                       by_variable ? "VOW_COORDINATORS" : "--coordinator",
-                       "it must be addresses where clients call nodes, with commas between them",
-                       "For example: --coordinator 127.0.0.1:7400,127.0.0.1:7410", "VOW-4005"});
-}
-
-std::uint64_t now_since_1970_ms() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
 }
 
 std::string age_of(const PreparedBranch& branch, std::uint64_t now_ms) {

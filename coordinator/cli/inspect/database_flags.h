@@ -1,4 +1,4 @@
-// The flags that say which databases a verb looks into, and which coordinator it asks about them.
+// The flags that say which databases a verb looks into.
 #pragma once
 
 #include <memory>
@@ -7,14 +7,13 @@
 
 #include <CLI/CLI.hpp>
 
-#include "coordinator/cli/context.h"
+#include "coordinator/cli/client/context.h"
 #include "coordinator/cli/inspect/participant_database.h"
 
 namespace vow::cli {
 
 struct DatabaseFlags {
   std::vector<std::string> urls;
-  std::string coordinator;
 };
 
 void add_database_flags(CLI::App& verb, DatabaseFlags& flags);
@@ -22,8 +21,6 @@ void add_database_flags(CLI::App& verb, DatabaseFlags& flags);
 using Databases = std::vector<std::unique_ptr<ParticipantDatabase>>;
 // The databases in --db, else in VOW_DB, separated by blanks; at least one. Throws CommandFailed.
 [[nodiscard]] Databases databases_of(const Context& context, const DatabaseFlags& flags);
-// At --coordinator, else VOW_COORDINATORS as services have it, else this machine's default. Throws likewise.
-[[nodiscard]] std::vector<Endpoint> coordinators_of(const Context& context, const DatabaseFlags& flags);
 
 // Runs `task`. Turns what a database throws into a CommandFailed: "cannot `what` (database): why".
 template <class Task>
@@ -31,7 +28,6 @@ auto asking(const std::string& what, const ParticipantDatabase& in, Task&& task)
 
 // "12s". If the database does not tell, the time since its transaction began: "at most 3m 10s".
 [[nodiscard]] std::string age_of(const PreparedBranch& branch, std::uint64_t now_ms);
-[[nodiscard]] std::uint64_t now_since_1970_ms();
 
 // The exception's message, without the code and the hint that errors of the SDK add; fit for a terminal.
 [[nodiscard]] std::string words_of(const std::exception& why);

@@ -72,7 +72,7 @@ std::string standing_of(const Orphan& orphan) {
 void end_orphans_of(std::uint32_t dead, const CellAsked* cell, std::vector<Orphan>& all,
                     std::uint64_t now_ms) {
   if (cell != nullptr && cell->cell() == dead) {
-    throw CommandFailed({fmt::format("cannot roll back what cell {} has left", dead), "--cell",
+    throw CommandFailed({fmt::format("cannot roll back what cell {} has left", dead), "--cluster-id",
                          "that cell answers: it decides what becomes of its transactions",
                          "Let a process serve the resource: it ends them. `vow participants` shows who does.",
                          "VOW-4006"});

@@ -117,10 +117,9 @@ void CellAsked::find_leader(Clock::time_point until) {
 }
 
 CommandFailed CellAsked::nobody_says() const {
-  return CommandFailed(
-      {"no coordinator says what became of transactions", to_string(at_), problem_,
-       "Name the addresses where clients call its nodes with --coordinator or VOW_COORDINATORS.",
-       "VOW-4001"});
+  return CommandFailed({"no coordinator says what became of transactions", to_string(at_), problem_,
+                        "Name the addresses where clients call its nodes with --endpoints or VOW_ENDPOINTS.",
+                        "VOW-4001"});
 }
 
 std::vector<Outcome> CellAsked::outcomes(const std::vector<preparation>& of) {

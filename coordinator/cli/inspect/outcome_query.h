@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/cli/error.h"
+#include "coordinator/cli/errors/error.h"
 #include "coordinator/common/base/endpoint.h"
 
 #include "vow/branch.h"

@@ -169,7 +169,7 @@ void NodeCoordinator::act(const sagas::SagaId& id, sagas::Act act, const std::st
     if (has_turned_back && !act.undoes)
       return refuse(
           fmt::format("saga {} has turned back, so step {} is to be undone: undo it by hand, and "
-                      "then skip it as undone (--undone)",
+                      "then skip it as undone (--compensated)",
                       to_string(id), step));
     if (act.undoes && !has_turned_back)
       return refuse(

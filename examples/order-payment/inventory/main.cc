@@ -4,7 +4,7 @@
 //   GET /items/tea                                 how it is
 //   POST /takings   {"item": "tea", "pieces": 2}   takes them, as a part of the caller's transaction
 //
-// Environment: LISTEN, DATABASE, VOW_COORDINATORS, VOW_PROCESS.
+// Environment: LISTEN, DATABASE, VOW_ENDPOINTS, VOW_PROCESS.
 #include <vow/client.h>
 #include <vow/poco.h>
 

@@ -12,7 +12,7 @@
 // begins with the order's transaction: a courier is reserved, the delivery is noted here, and the customer gets a mail. If it
 // cannot be noted, the courier is free again.
 //
-// Environment: LISTEN, DATABASE, INVENTORY, PAYMENTS, COURIERS, ORDER_TIMEOUT_S, VOW_COORDINATORS, VOW_PROCESS.
+// Environment: LISTEN, DATABASE, INVENTORY, PAYMENTS, COURIERS, ORDER_TIMEOUT_S, VOW_ENDPOINTS, VOW_PROCESS.
 #include <optional>
 
 #include <Poco/Net/HTTPClientSession.h>

@@ -4,7 +4,7 @@
 //   GET /accounts/ada                                 how it is
 //   POST /charges      {"owner": "ada", "coins": 6}   charges them, as a part of the caller's transaction
 //
-// Environment: LISTEN, DATABASE, VOW_COORDINATORS, VOW_PROCESS; CHARGES, which is xa or reservations
+// Environment: LISTEN, DATABASE, VOW_ENDPOINTS, VOW_PROCESS; CHARGES, which is xa or reservations
 // (charging.h).
 #include <vow/client.h>
 #include <vow/poco.h>

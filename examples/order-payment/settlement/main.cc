@@ -1,7 +1,7 @@
 // The nightly settlement: books what orders have brought in since the last one. Run it twice, so that one may fail. The
 // process that holds the lock "settlement" does the work, and the other one waits to take over.
 //
-// Environment: DATABASE, that of the orders; VOW_COORDINATORS, VOW_PROCESS; NIGHT_MS, the time between two settlements;
+// Environment: DATABASE, that of the orders; VOW_ENDPOINTS, VOW_PROCESS; NIGHT_MS, the time between two settlements;
 // LEASE_MS.
 #include <chrono>
 #include <condition_variable>

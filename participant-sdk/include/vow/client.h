@@ -65,7 +65,7 @@ struct VOW_EXPORT client_options {
   /// @private
   std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe;
 
-  /// Takes VOW_COORDINATORS ("a:7400,b:7400") and VOW_PROCESS from the environment, where they are set.
+  /// Takes VOW_ENDPOINTS ("a,b:7400,vow://c:7400") and VOW_PROCESS from the environment, where they are set.
   [[nodiscard]] static client_options from_env();
 };
 

@@ -122,7 +122,7 @@ class Service:
 
     def __init__(self, cell, name, *words):
         coordinators = ",".join(each.client for each in cell.nodes)
-        environment = {**os.environ, "VOW_PROCESS": name, "VOW_COORDINATORS": coordinators}
+        environment = {**os.environ, "VOW_PROCESS": name, "VOW_ENDPOINTS": coordinators}
         with open(f"{cell.folder}/{name}.log", "a") as self.log:
             self.process = start(
                 SERVICE, *words, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log

@@ -139,7 +139,7 @@ class Faults(WithCell):
         page.sees("All is well.")
         until(lambda: re.match("[1-9][0-9,]* commits", page.text(".lead")), page.text)
         self.assertEqual(
-            subprocess.run([VOW, "status", "--at", self.node.http], stdout=subprocess.DEVNULL).returncode, 0
+            subprocess.run([VOW, "status", "--endpoints", self.node.http], stdout=subprocess.DEVNULL).returncode, 0
         )
         page.inspect("now-well")
         page.click("Transactions")
@@ -164,7 +164,7 @@ class Faults(WithCell):
         )
         page.sees(*sentences)
         page.inspect("now")
-        status = subprocess.run([VOW, "status", "--at", self.node.http], capture_output=True, text=True)
+        status = subprocess.run([VOW, "status", "--endpoints", self.node.http], capture_output=True, text=True)
         self.assertEqual((status.returncode, [each for each in sentences if each not in status.stdout]), (2, []))
 
         page.click("All that wait")
@@ -224,7 +224,7 @@ class Strangers(WithCell):
             for width in 390, 1280:
                 page.emulate(width, "light")
                 self.assertLessEqual(page.run("return document.documentElement.scrollWidth"), width, view)
-        page.act("Turn back")
+        page.act("Abort")
         page.sees("What it had done is undone.")
         page.open(self.node, f"transactions/{xid}")
         page.act("Resolve", why="<b>by hand")

@@ -4,8 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/cli/json.h"
 #include "tests/cli/cluster_fixture.h"
+#include "tests/cli/json_view.h"
 #include "tests/cli/sqlite_fixture.h"
 #include "tests/cli/terminal.h"
 
@@ -21,9 +21,9 @@ using ::testing::Not;
 class Auditing : public ::testing::Test {
  protected:
   Said say(std::vector<std::string> more = {}, const std::string& pause = "10ms") {
-    std::vector<std::string> words{"audit", "--db", stock_.url(), "--pause", pause};
+    std::vector<std::string> words{"audit", "--db", stock_.url(), "--grace-period", pause};
     words.insert(words.end(), more.begin(), more.end());
-    return vow_says(words, {{"VOW_COORDINATORS", cell_.address()}});
+    return vow_says(words, {{"VOW_ENDPOINTS", cell_.address()}});
   }
   std::vector<std::string> kinds(std::vector<std::string> more = {}) {
     more.insert(more.end(), {"-o", "json"});
@@ -138,7 +138,7 @@ TEST_F(Auditing, AFaultThatPassesIsNone) {
 }
 
 TEST_F(Auditing, WantsACoordinator) {
-  const Said said = vow_says({"audit", "--db", stock_.url(), "--coordinator", "127.0.0.1:1"});
+  const Said said = vow_says({"audit", "--db", stock_.url(), "--endpoints", "127.0.0.1:1"});
   EXPECT_EQ(said.exit, Exit::error);
   EXPECT_THAT(said.err, AllOf(HasSubstr("no coordinator says"), HasSubstr("VOW-4001")));
 }

@@ -1,6 +1,6 @@
 // `vow doctor` of real servers: what it finds is so, and what it says to do helps.
-#include "coordinator/cli/json.h"
 #include "tests/cli/database_fixture.h"
+#include "tests/cli/json_view.h"
 
 namespace vow::cli {
 namespace {

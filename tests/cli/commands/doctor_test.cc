@@ -6,7 +6,7 @@
 #include <sqlite3.h>
 
 #include "coordinator/cli/inspect/checklist.h"
-#include "coordinator/cli/json.h"
+#include "tests/cli/json_view.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/temporary_directory.h"
 
@@ -127,9 +127,9 @@ TEST_F(DoctorOfSqlite, WhatCannotBeUnderstoodIsNotRepeated) {
 }
 
 TEST_F(DoctorOfSqlite, RollingBackWantsACellAReasonAndTheList) {
-  EXPECT_THAT(say({"--orphans", "--cell", "7"}).err, HasSubstr("without a reason"));
-  EXPECT_THAT(say({"--orphans", "--cell", "x", "--reason", "r"}).err, HasSubstr("'x' is no cell"));
-  EXPECT_THAT(say({"--cell", "7", "--reason", "r"}).err, HasSubstr("goes with --orphans"));
+  EXPECT_THAT(say({"--orphans", "--cluster-id", "7"}).err, HasSubstr("without a reason"));
+  EXPECT_THAT(say({"--orphans", "--cluster-id", "x", "--reason", "r"}).err, HasSubstr("'x' is no cell"));
+  EXPECT_THAT(say({"--cluster-id", "7", "--reason", "r"}).err, HasSubstr("goes with --orphans"));
   EXPECT_THAT(say({"--orphans", "--fix"}).err, HasSubstr("different things"));
 }
 

@@ -25,7 +25,7 @@ class HistoryOfACell : public ::testing::Test {
  protected:
   // At whom it is, at this moment, that leads.
   Said say(const std::vector<std::string>& arguments) {
-    return vow_says(arguments, {{"VOW_AT", cell_.leader().http_address()}});
+    return vow_says(arguments, {{"VOW_ENDPOINTS", cell_.leader().http_address()}});
   }
   Said say_until_all_is_well(const std::vector<std::string>& arguments) {
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(20);
@@ -88,6 +88,15 @@ class HistoryOfACell : public ::testing::Test {
   vow::testing::CellInProcess cell_{3, directory_.path(),
                                     [](auto& config) { config.raft.election_ticks = 60; }};
 };
+
+TEST_F(HistoryOfACell, SuppliesTheNamesOfCommittedTransactions) {
+  ASSERT_EQ(say_until_all_is_well({"cluster", "versions"}).exit, Exit::ok);
+  const std::string first = committed();
+  const std::string second = committed();
+  EXPECT_THAT(say({"tx", "list"}).out,
+              AllOf(ContainsRegex(first + " +refund +committing"), ContainsRegex(second + " +refund")));
+  EXPECT_THAT(say({"tx", "show", first}).out, HasSubstr(first + ": refund\n"));
+}
 
 TEST_F(HistoryOfACell, OutlivesLeaders) {
   ASSERT_EQ(say_until_all_is_well({"cluster", "versions"}).exit, Exit::ok) << "older members know no names";

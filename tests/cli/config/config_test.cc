@@ -152,7 +152,7 @@ TEST(Variables, ThatLookLikeOursAndAreNotAreRefused) {
 }
 
 TEST(Variables, OfOthersAreLeftAlone) {
-  EXPECT_THAT(given_by({{"VOW_AT", "a:1"},
+  EXPECT_THAT(given_by({{"VOW_ENDPOINTS", "a:1"},
                         {"VOW_SERVICE_HOST", "10.0.0.1"},
                         {"VOW_CLIENT_SERVICE_HOST", "10.0.0.1"},
                         {"VOW_CLIENT_SERVICE_PORT", "7400"},

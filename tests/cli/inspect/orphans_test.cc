@@ -2,8 +2,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/cli/json.h"
 #include "tests/cli/cluster_fixture.h"
+#include "tests/cli/json_view.h"
 #include "tests/cli/sqlite_fixture.h"
 #include "tests/cli/terminal.h"
 
@@ -20,7 +20,7 @@ class Orphans : public ::testing::Test {
   Said say(std::vector<std::string> more) {
     std::vector<std::string> words{"doctor", "--db", stock_.url(), "--orphans"};
     words.insert(words.end(), more.begin(), more.end());
-    return vow_says(words, {{"VOW_COORDINATORS", cell_.address()}});
+    return vow_says(words, {{"VOW_ENDPOINTS", cell_.address()}});
   }
   [[nodiscard]] bool is_prepared(const preparation& which) {
     return stock_.ask("SELECT count(*) FROM vow_branch WHERE state = 'prepared' AND xid = '" + which.xid +
@@ -73,16 +73,16 @@ TEST_F(Orphans, OfAnotherCellAreLeftAlone) {
 TEST_F(Orphans, OfADeadCellAreRolledBackWhenSomebodySaysWhy) {
   const preparation young = CellOfTests::of_cell(77, 0);
   stock_.prepare(young);
-  const Said too_early = say({"--cell", "77", "--reason", "lost"});
+  const Said too_early = say({"--cluster-id", "77", "--reason", "lost"});
   EXPECT_EQ(too_early.exit, Exit::error);
   EXPECT_THAT(too_early.out, HasSubstr("left: its transaction's deadline is not past"));
   EXPECT_TRUE(is_prepared(young));
 
   const preparation old = CellOfTests::of_cell(77);
   stock_.run("UPDATE vow_branch SET xid = '" + old.xid + "'");
-  EXPECT_EQ(say({"--cell", "78", "--reason", "lost"}).exit, Exit::ok) << "nothing is that cell's";
+  EXPECT_EQ(say({"--cluster-id", "78", "--reason", "lost"}).exit, Exit::ok) << "nothing is that cell's";
   EXPECT_TRUE(is_prepared(old));
-  const Said said = say({"--cell", "77", "--reason", "lost in the fire"});
+  const Said said = say({"--cluster-id", "77", "--reason", "lost in the fire"});
   EXPECT_EQ(said.exit, Exit::ok) << said.out << said.err;
   EXPECT_THAT(said.out, HasSubstr("rolled back"));
   EXPECT_THAT(said.err, AllOf(HasSubstr("cell 77"), HasSubstr(who_am_i()), HasSubstr("lost in the fire")));
@@ -93,7 +93,7 @@ TEST_F(Orphans, OfADeadCellAreRolledBackWhenSomebodySaysWhy) {
 TEST_F(Orphans, TheCellThatAnswersIsNotDead) {
   const preparation mine = cell_.preparing();
   stock_.prepare(mine);
-  const Said said = say({"--cell", std::to_string(cell_.number()), "--reason", "mistaken"});
+  const Said said = say({"--cluster-id", std::to_string(cell_.number()), "--reason", "mistaken"});
   EXPECT_EQ(said.exit, Exit::error);
   EXPECT_THAT(said.err, AllOf(HasSubstr("that cell answers"), HasSubstr("VOW-4006")));
   EXPECT_TRUE(is_prepared(mine));
@@ -104,11 +104,11 @@ TEST_F(Orphans, ThatNobodyAnswersMustBeSaid) {
   const preparation young = CellOfTests::of_cell(77, 0);
   stock_.prepare(young);
   stock_.run("UPDATE vow_branch SET xid = '" + theirs.xid + "'");
-  const Said refused = say({"--cell", "77", "--reason", "lost", "--coordinator", "127.0.0.1:1"});
+  const Said refused = say({"--cluster-id", "77", "--reason", "lost", "--endpoints", "127.0.0.1:1"});
   EXPECT_EQ(refused.exit, Exit::error);
-  EXPECT_THAT(refused.err, HasSubstr("--coordinator none"));
+  EXPECT_THAT(refused.err, HasSubstr("--offline"));
   EXPECT_TRUE(is_prepared(theirs));
-  EXPECT_EQ(say({"--cell", "77", "--reason", "lost", "--coordinator", "none"}).exit, Exit::ok);
+  EXPECT_EQ(say({"--cluster-id", "77", "--reason", "lost", "--offline"}).exit, Exit::ok);
   EXPECT_FALSE(is_prepared(theirs));
 }
 
@@ -117,7 +117,7 @@ TEST_F(Orphans, AnActionIsItsProgramsToUndo) {
   stock_.run("DELETE FROM vow_branch");
   const preparation theirs = CellOfTests::of_cell(77);
   stock_.record({theirs.xid, "-a", 3}, "tcc", "prepared");
-  const Said said = say({"--cell", "77", "--reason", "lost"});
+  const Said said = say({"--cluster-id", "77", "--reason", "lost"});
   EXPECT_EQ(said.exit, Exit::error);
   EXPECT_THAT(said.out, HasSubstr("left: its program alone can undo it (tcc)"));
   EXPECT_TRUE(is_prepared(theirs));

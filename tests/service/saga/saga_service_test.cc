@@ -364,7 +364,7 @@ TEST_F(DrivenSagas, UndoWhatAnOperatorHasDone) {
   ASSERT_THAT(told(undone), ElementsAre("undo hotel null"));
   EXPECT_TRUE(undone.commands[0].step->by_hand);
   EXPECT_EQ(undone.commands[0].step->output, "7");
-  EXPECT_THAT(act(id, sagas::Act::Kind::skip, "hotel"), HasSubstr("skip it as undone (--undone)"));
+  EXPECT_THAT(act(id, sagas::Act::Kind::skip, "hotel"), HasSubstr("skip it as undone (--compensated)"));
   EXPECT_EQ(act(id, sagas::Act::Kind::skip, "hotel", true), "done");
   EXPECT_EQ(shown(id).state, "compensated");
 }

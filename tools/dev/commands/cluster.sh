@@ -101,7 +101,7 @@ show_node() { printf '  node %s   clients 127.0.0.1:%s   HTTP 127.0.0.1:%s   %s/
 
 wait_until_ready() {
   local from=$SECONDS
-  until "$vow" cluster status --at "$(addresses 4)" >"$cluster_dir/status" 2>&1; do
+  until "$vow" cluster status --endpoints "$(addresses 4)" >"$cluster_dir/status" 2>&1; do
     for_each_node must_run
     ((SECONDS - from < 60)) || die "the cluster is not ready after 60 s: $(tail -n 1 "$cluster_dir/status")"
     if [ -t 2 ]; then printf '\rwaiting for leader election, %s ' "$(duration $((SECONDS - from)))" >&2; fi
@@ -127,7 +127,7 @@ start() { # NODES, or empty
   for_each_node start_node
   wait_until_ready
   for_each_node show_node
-  report_success "started a $(wc -l <"$list")-node cluster" "./dev cluster status, or $vow tx list --at $(addresses 4)"
+  report_success "started a $(wc -l <"$list")-node cluster" "./dev cluster status, or $vow tx list --endpoints $(addresses 4)"
 }
 
 subcommand=${1:-}
@@ -152,7 +152,7 @@ case $subcommand in
     ;;
   status)
     [ -e "$list" ] || die "there is no cluster in $cluster_dir; run ./dev cluster start"
-    exec "$vow" cluster status --at "$(addresses 4)"
+    exec "$vow" cluster status --endpoints "$(addresses 4)"
     ;;
   *) usage_error "cluster takes start, stop or status, not '$subcommand'" ;;
 esac

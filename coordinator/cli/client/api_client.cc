@@ -1,0 +1,247 @@
+#include "coordinator/cli/client/api_client.h"
+
+#include <algorithm>
+#include <deque>
+
+#include <Poco/Net/HTTPClientSession.h>
+#include <Poco/Net/HTTPRequest.h>
+#include <Poco/Net/HTTPResponse.h>
+#include <Poco/Net/NetException.h>
+#include <Poco/StreamCopier.h>
+#include <Poco/URI.h>
+#include <fmt/format.h>
+
+#include "coordinator/cli/errors/catalog.h"
+#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/client.h"
+
+namespace vow::cli {
+namespace {
+
+constexpr int redirections_max = 2;
+
+Poco::Timespan timespan(std::chrono::milliseconds ms) { return Poco::Timespan(ms.count() * 1000); }
+
+std::string url(const Endpoint& at) { return "http://" + to_string(at); }
+
+std::string url_encoded(const std::string& text) {
+  std::string out;
+  Poco::URI::encode(text, "/?#&=+%", out);
+  return out;
+}
+
+// Returns the error in a response, unless the response is not Vow's (a proxy's, say) or has an unknown code.
+std::optional<wire::Problem> problem_in(int status, const std::string& body) {
+  const json::Object object = parse_json(body);
+  wire::Problem problem;
+  if (api::Mistake mistake; !object || !api::from_json<api::Reading::lenient>({}, object, problem, mistake))
+    return std::nullopt;
+  // `not_ready` is the default, and promises that nothing has happened. Only 503 confirms that.
+  if (problem.code == wire::ProblemCode::not_ready && status != 503) return std::nullopt;
+  return problem;
+}
+
+std::string advice_for(wire::ProblemCode::type code) {
+  switch (code) {
+    case wire::ProblemCode::overloaded:
+    case wire::ProblemCode::not_ready:
+      return "Nothing has happened. Try again in some seconds.";
+    case wire::ProblemCode::ask_leader:
+      return "Nothing has happened. Try again in some seconds, or name all nodes with --endpoints.";
+    case wire::ProblemCode::not_found:
+      return "`vow tx list` and `vow cluster status` show what there is.";
+    case wire::ProblemCode::unknown:
+      return "It may have happened. Look before you repeat it.";
+    default:
+      return {};
+  }
+}
+
+CommandFailed rejection(const std::string& what, const Endpoint& node, int status,
+                        const std::optional<wire::Problem>& problem) {
+  if (!problem)
+    return CommandFailed(
+        {what, url(node), fmt::format("it answered with HTTP status {}", status), "", "VOW-4004"});
+  const std::string code = to_string(problem->code);
+  const Explanation* entry = find_explanation(code);
+  return CommandFailed({what, url(node), problem->why.empty() ? code : problem->why,
+                        advice_for(problem->code), entry == nullptr ? "VOW-4004" : std::string(entry->code)},
+                       problem->code == wire::ProblemCode::unknown ? Exit::unknown : Exit::error);
+}
+
+// Returns an address that the responding node advertises. A wildcard host is replaced with the host that reached it.
+std::optional<Endpoint> own_address(const wire::Cluster& cluster, std::string wire::Member::*field,
+                                    const std::string& host) {
+  const auto self = std::ranges::find(cluster.members, cluster.node, &wire::Member::node);
+  auto address = self == cluster.members.end() ? std::nullopt : parse_endpoint((*self).*field);
+  if (address && address->is_any()) address->host = host;
+  return address;
+}
+
+}  // namespace
+
+Client::HttpRequest Client::encode(const api::Method& method, const std::string& fields,
+                                   const std::string& defaults) {
+  HttpRequest request{std::string(method.verb), std::string(method.path)};
+  const json::Object values = parse_json(fields);
+  const json::Object default_values = parse_json(defaults);
+  JsonObject body = json_object();
+  std::string query;
+  for (const api::Field& field : method.takes) {
+    const std::string key(field.name);
+    if (!values->has(key)) continue;
+    const json::Value value = values->get(key);
+    const bool is_default =
+        default_values->has(key) && json::print(value) == json::print(default_values->get(key));
+    if (const std::size_t at = request.target.find("{" + key + "}"); at != std::string::npos)
+      request.target.replace(at, key.size() + 2, url_encoded(value.toString()));
+    else if (is_default && !field.is_needed)
+      continue;
+    else if (request.method == "GET")
+      query += fmt::format("{}{}={}", query.empty() ? '?' : '&', key, url_encoded(value.toString()));
+    else
+      body.set(key, value);
+  }
+  request.target += query;
+  if (request.method != "GET") request.body = json::print(body);
+  return request;
+}
+
+Result<Client::HttpResponse, Client::NoResponse> Client::exchange(const Endpoint& node,
+                                                                  const HttpRequest& request,
+                                                                  std::chrono::milliseconds timeout) const {
+  bool sent = false;
+  try {
+    Poco::Net::HTTPClientSession session(node.host, node.port);
+    session.setTimeout(timespan(options_.connect_timeout), timespan(timeout), timespan(timeout));
+    Poco::Net::HTTPRequest head(request.method, request.target, Poco::Net::HTTPMessage::HTTP_1_1);
+    head.setContentType("application/json");
+    head.setContentLength(static_cast<std::streamsize>(request.body.size()));
+    // A request with a body is complete only once its body has arrived.
+    std::ostream& out = session.sendRequest(head);
+    sent = true;
+    out << request.body << std::flush;
+    Poco::Net::HTTPResponse response_head;
+    std::istream& in = session.receiveResponse(response_head);
+    HttpResponse response;
+    response.status = response_head.getStatus();
+    Poco::StreamCopier::copyToString(in, response.body);
+    return response;
+  } catch (const Poco::TimeoutException&) {
+    return Failure{NoResponse{
+        sent ? fmt::format("no answer within {} s", timeout.count() / 1000) : "no connection in time", sent,
+        true}};
+  } catch (const Poco::Exception& error) {
+    return Failure{NoResponse{error.displayText(), sent}};
+  }
+}
+
+// The client port closes a connection that starts with an HTTP request. The probe is a separate GET because a
+// closed connection would leave the outcome of any other request unknown.
+void Client::detect_protocol(NodeAddress& address) const {
+  if (address.protocol != NodeAddress::Protocol::unspecified || !address.port) return;
+  const auto response = exchange(address.http(), {"GET", "/livez"}, options_.connect_timeout);
+  if (response)
+    address.protocol = NodeAddress::Protocol::http;
+  else if (response.error().may_have_arrived && !response.error().timed_out)
+    address.protocol = NodeAddress::Protocol::client;
+}
+
+Result<Endpoint, std::string> Client::resolve_http(NodeAddress& address) const {
+  detect_protocol(address);
+  if (address.protocol != NodeAddress::Protocol::client) return address.http();
+  rpc::BlockingChannel channel({.host = address.host, .port = address.client().port});
+  const auto cluster = rpc::Client(channel).show_cluster({}, options_.connect_timeout);
+  if (!cluster) return Failure{cluster.error().text()};
+  if (const auto http = own_address(*cluster, &wire::Member::http, address.host)) return *http;
+  return Failure{std::string("the node has not advertised an HTTP address yet")};
+}
+
+std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& nodes, const std::string& what,
+                                               const HttpRequest& request) const {
+  std::deque<Endpoint> pending(nodes.begin(), nodes.end());
+  auto endpoint = nodes.empty() ? endpoints_.begin() : endpoints_.end();
+  int redirections = 0;
+  std::vector<std::string> unreachable;
+  std::optional<CommandFailed> rejected;
+  while (!pending.empty() || endpoint != endpoints_.end()) {
+    if (pending.empty()) {
+      NodeAddress& address = *endpoint++;
+      if (const auto http = resolve_http(address))
+        pending.push_back(*http);
+      else
+        unreachable.push_back(fmt::format("{}: {}", to_string(address.client()), http.error()));
+      continue;
+    }
+    const Endpoint node = pending.front();
+    pending.pop_front();
+    const auto response = exchange(node, request, options_.response_timeout);
+    if (!response) {
+      const NoResponse& failure = response.error();
+      if (failure.may_have_arrived && request.method != "GET") {
+        throw CommandFailed({what, url(node), "it was sent, and no answer came: " + failure.cause,
+                             "It may have happened. Look before you repeat it.", "VOW-4003"},
+                            Exit::unknown);
+      }
+      unreachable.push_back(fmt::format("{}: {}", to_string(node), failure.cause));
+      continue;
+    }
+    if (response->status >= 200 && response->status < 300) {
+      if (const json::Object object = parse_json(response->body)) return {object, node};
+      throw CommandFailed({what, url(node), "the response is not a JSON object",
+                           "Is it a Vow node's HTTP address?", "VOW-4004"});
+    }
+    const auto problem = problem_in(response->status, response->body);
+    rejected = rejection(what, node, response->status, problem);
+    // 421 and 503 guarantee that the request had no effect, so another node can be tried.
+    if (response->status != 421 && response->status != 503) break;
+    const auto leader = problem ? parse_endpoint(problem->leader_http) : std::nullopt;
+    if (response->status == 421 && leader && redirections++ < redirections_max) pending.push_front(*leader);
+  }
+  throw rejected.value_or(
+      CommandFailed({what, "", fmt::format("no node answers: {}", fmt::join(unreachable, "; ")),
+                     "Is one running? Try `vow serve --dev`, or name others with --endpoints.", "VOW-4001"}));
+}
+
+std::vector<Endpoint> Client::leader_first(const std::string& what) const {
+  const auto cluster = call(what, calls::show_cluster);
+  std::vector<Endpoint> order{cluster.node};
+  for (const wire::Member& member : cluster->members) {
+    const auto http = http_address(cluster, member);
+    if (member.node == cluster->leader && http && *http != cluster.node) order.insert(order.begin(), *http);
+  }
+  return order;
+}
+
+Endpoint Client::first_http_address() const {
+  const auto http = resolve_http(endpoints_.front());
+  return http ? *http : endpoints_.front().http();
+}
+
+std::vector<Endpoint> Client::client_addresses(const std::string& what) const {
+  std::vector<Endpoint> addresses;
+  Complaint failure{what, "", "no node has advertised a client address yet", "See `vow cluster status`.",
+                    "VOW-4001"};
+  for (NodeAddress& address : endpoints_) {
+    detect_protocol(address);
+    if (address.protocol != NodeAddress::Protocol::http) {
+      addresses.push_back(address.client());
+      continue;
+    }
+    try {
+      const auto cluster = call_nodes({address.http()}, what, calls::show_cluster, {});
+      if (const auto own = own_address(cluster.body, &wire::Member::client, address.host))
+        addresses.push_back(*own);
+    } catch (const CommandFailed& failed) {
+      failure = failed.complaint();
+    }
+  }
+  if (addresses.empty()) throw CommandFailed(failure);
+  return addresses;
+}
+
+std::optional<Endpoint> http_address(const Reply<wire::Cluster>& cluster, const wire::Member& member) {
+  return member.node == cluster->node ? cluster.node : parse_endpoint(member.http);
+}
+
+}  // namespace vow::cli

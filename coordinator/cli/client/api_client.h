@@ -1,0 +1,122 @@
+// Typed client for the HTTP API of a cluster.
+//
+// Endpoints are tried in order. If a node responds with `ask_leader`, the leader is tried next, at most twice. A
+// request that changes state is never resent once it may have arrived: the outcome is then unknown, and the command
+// exits with 3.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coordinator/api/calls/json.h"
+#include "coordinator/cli/errors/error.h"
+#include "coordinator/cli/format/json.h"
+#include "coordinator/common/base/endpoint.h"
+#include "thrift/gen/client/calls.h"
+
+namespace vow::cli {
+
+// A call of the API, with the types of its request and response.
+template <class Request, class Response>
+struct ApiCall {
+  const api::Method& method;
+};
+
+namespace calls {
+#define VOW_DESCRIBE(name, Request, Response) \
+  inline constexpr ApiCall<Request, Response> name{api::methods::name};
+VOW_CALLS(VOW_DESCRIBE)
+#undef VOW_DESCRIBE
+}  // namespace calls
+
+template <class Response>
+struct Reply {
+  Response body;
+  json::Object json;  // as received, including fields that this version does not know
+  Endpoint node;
+
+  const Response* operator->() const { return &body; }
+};
+
+// All calls throw CommandFailed, with a message that starts with `what`: "cannot list transactions".
+class Client {
+ public:
+  struct Options {
+    std::vector<NodeAddress> endpoints;
+    std::chrono::milliseconds connect_timeout{2'000};
+    std::chrono::milliseconds response_timeout{20'000};
+  };
+  explicit Client(Options options) : options_(std::move(options)), endpoints_(options_.endpoints) {}
+
+  // Sends the request to the first endpoint that accepts it.
+  template <class Request, class Response>
+  Reply<Response> call(const std::string& what, ApiCall<Request, Response> described,
+                       const Request& request = {}) const {
+    return call_nodes({}, what, described, request);
+  }
+  // Prefers the leader, and falls back to a node that responds.
+  template <class Request, class Response>
+  Reply<Response> call_leader(const std::string& what, ApiCall<Request, Response> described,
+                              const Request& request = {}) const {
+    return call_nodes(leader_first(what), what, described, request);
+  }
+  // Tries these HTTP addresses, or the endpoints if `nodes` is empty.
+  template <class Request, class Response>
+  Reply<Response> call_nodes(const std::vector<Endpoint>& nodes, const std::string& what,
+                             ApiCall<Request, Response> described, const Request& request) const {
+    const auto [object, node] =
+        send(nodes, what, encode(described.method, api::to_json(request), api::to_json(Request())));
+    Reply<Response> reply{{}, object, node};
+    if (api::Mistake mistake; !api::from_json<api::Reading::lenient>({}, object, reply.body, mistake))
+      throw CommandFailed(
+          {what, to_string(node), mistake.text(), "Compare `vow version` here and there.", "VOW-4004"});
+    return reply;
+  }
+
+  // Returns the HTTP address of the first endpoint, or its best guess if that node is unreachable.
+  [[nodiscard]] Endpoint first_http_address() const;
+  // Returns the client ports of the endpoints. Queries the nodes that are given by their HTTP address.
+  [[nodiscard]] std::vector<Endpoint> client_addresses(const std::string& what) const;
+
+ private:
+  struct HttpRequest {
+    std::string method;
+    std::string target;
+    std::string body{};
+  };
+  struct HttpResponse {
+    int status = 0;
+    std::string body;
+  };
+  struct NoResponse {
+    std::string cause;
+    bool may_have_arrived = false;
+    bool timed_out = false;
+  };
+
+  // Distributes the fields of a request over path, query and body. Omits fields that equal their default.
+  [[nodiscard]] static HttpRequest encode(const api::Method& method, const std::string& fields,
+                                          const std::string& defaults);
+  [[nodiscard]] Result<HttpResponse, NoResponse> exchange(const Endpoint& node, const HttpRequest& request,
+                                                          std::chrono::milliseconds timeout) const;
+  [[nodiscard]] std::pair<json::Object, Endpoint> send(const std::vector<Endpoint>& nodes,
+                                                       const std::string& what,
+                                                       const HttpRequest& request) const;
+  // Determines the protocol of a `host:port` without a scheme. It stays unspecified if the node is unreachable.
+  void detect_protocol(NodeAddress& address) const;
+  // Returns the node's HTTP address, or the reason why it is unknown.
+  [[nodiscard]] Result<Endpoint, std::string> resolve_http(NodeAddress& address) const;
+  [[nodiscard]] std::vector<Endpoint> leader_first(const std::string& what) const;
+
+  Options options_;
+  mutable std::vector<NodeAddress> endpoints_;  // with the protocols detected so far
+};
+
+// Returns the address at which this process reaches a member's HTTP API, if the member has advertised one.
+[[nodiscard]] std::optional<Endpoint> http_address(const Reply<wire::Cluster>& cluster,
+                                                   const wire::Member& member);
+
+}  // namespace vow::cli

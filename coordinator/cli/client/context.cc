@@ -1,0 +1,47 @@
+#include "coordinator/cli/client/context.h"
+
+#include <array>
+
+#include <fmt/format.h>
+#include <pwd.h>
+#include <unistd.h>
+
+namespace vow::cli {
+
+std::string Context::variable(const std::string& name) const {
+  const auto found = environment.find(name);
+  return found == environment.end() ? std::string() : found->second;
+}
+
+Client Context::client() const {
+  const std::string given = endpoints.empty() ? variable("VOW_ENDPOINTS") : endpoints;
+  const auto addresses = parse_node_addresses(given.empty() ? "127.0.0.1" : given);
+  if (addresses) return Client({*addresses});
+  throw CommandFailed({addresses.error().message, endpoints.empty() ? "VOW_ENDPOINTS" : "--endpoints", "",
+                       addresses.error().remedy, "VOW-4005"});
+}
+
+void Context::require_reason(const std::string& action) const {
+  if (reason.find_first_not_of(" \t") != std::string::npos) return;
+  throw CommandFailed({fmt::format("cannot {} without a reason", action), "--reason",
+                       "what operators change by hand is recorded with who did it and why",
+                       "Add --reason \"...\".", "VOW-4002"});
+}
+
+void Context::print(const json::Value& value, const std::string& text) const {
+  out << (as_json() ? pretty(value) : text);
+}
+
+void Context::report(const Complaint& complaint) const {
+  err << (as_json() ? to_json_line(complaint) : to_string(complaint)) << "\n";
+}
+
+std::string who_am_i() {
+  std::array<char, 256> host{};
+  if (::gethostname(host.data(), host.size() - 1) != 0) host.front() = '?';
+  // Containers often run under numbers that have no name.
+  const passwd* user = ::getpwuid(::geteuid());
+  return fmt::format("{}@{}", user != nullptr ? user->pw_name : std::to_string(::geteuid()), host.data());
+}
+
+}  // namespace vow::cli

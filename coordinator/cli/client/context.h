@@ -1,0 +1,60 @@
+// What a verb works with: its output streams, its environment, and the flags that verbs share.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <ostream>
+#include <string>
+#include <vector>
+
+#include "coordinator/cli/client/api_client.h"
+#include "coordinator/cli/config/config.h"
+#include "coordinator/cli/errors/error.h"
+
+namespace vow::cli {
+
+enum class Format : std::uint8_t { table, json };
+
+// Returns user@host.
+[[nodiscard]] std::string who_am_i();
+
+struct Context {
+  std::ostream& out;
+  std::ostream& err;
+  Environment environment{};
+  bool colour = false;
+
+  // Given by flags.
+  Format format = Format::table;
+  std::string endpoints{};
+  std::string reason{};
+  std::vector<std::string> command{};  // of `vow lock run`: what follows `--`
+
+  // The verb that was chosen: run once the whole line is understood.
+  std::function<Exit()> chosen{};
+
+  // Returns the value of an environment variable, or an empty string.
+  [[nodiscard]] std::string variable(const std::string& name) const;
+  // Returns a client for --endpoints, else VOW_ENDPOINTS, else this machine.
+  [[nodiscard]] Client client() const;
+
+  // Throws CommandFailed unless --reason is given. `action` names the admin action: "resolve a branch".
+  void require_reason(const std::string& action) const;
+  // Returns a request that carries the operator's name and reason.
+  template <class Request>
+  [[nodiscard]] Request admin_request(const std::string& action) const {
+    require_reason(action);
+    Request request;
+    request.who = who_am_i();
+    request.why = reason;
+    return request;
+  }
+
+  // Writes a result to standard output in the chosen format.
+  void print(const json::Value& value, const std::string& text) const;
+  // Writes an error or a warning to standard error in the chosen format.
+  void report(const Complaint& complaint) const;
+  [[nodiscard]] bool as_json() const { return format == Format::json; }
+};
+
+}  // namespace vow::cli

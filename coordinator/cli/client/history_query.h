@@ -1,0 +1,29 @@
+// What has ended, as the nodes have it on their disks: asks all members, and makes one of what they say.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "coordinator/cli/client/context.h"
+#include "thrift/gen/client/client_types.h"
+
+namespace vow::cli {
+
+struct Past {
+  wire::History found;
+  // What may be missing, and why, as sentences.
+  std::vector<std::string> remarks;
+};
+
+// Throws CommandFailed if no node answers.
+[[nodiscard]] Past ask_for_past(const Client& client, const std::string& what, wire::SearchHistory about);
+
+// Fills in the names of committed transactions, which the leader does not keep, from one node's history. Best effort.
+void add_names(const Client& client, const Endpoint& node, std::span<wire::TransactionShown> transactions);
+
+// Merges the leader's view of a transaction or saga with its history. Throws CommandFailed if neither knows it.
+[[nodiscard]] Reply<wire::TransactionShown> find_transaction(const Context& context, const std::string& xid);
+[[nodiscard]] Reply<wire::SagaShown> find_saga(const Context& context, const std::string& id);
+
+}  // namespace vow::cli

@@ -1,0 +1,23 @@
+// Resolves the IDs and names on a command line to full IDs.
+//
+// The console shows a transaction or saga ID as an ellipsis and its last characters. Such a suffix is accepted with or
+// without the ellipsis. The suffix repeats across terms, so the leader's lists and the history are both searched.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "coordinator/cli/client/context.h"
+
+namespace vow::cli {
+
+// An admin action accepts an abbreviation only if the search covered everything that the cluster remembers.
+enum class IdUse : std::uint8_t { query, admin_action };
+
+// These throw CommandFailed if nothing matches, and list the candidates if several do.
+[[nodiscard]] std::string resolve_xid(const Context& context, const std::string& given, IdUse use);
+[[nodiscard]] std::string resolve_saga_id(const Context& context, const std::string& given, IdUse use);
+// Finds a member by ID or name. An ID of no member is passed through for the server to judge.
+[[nodiscard]] wire::Member resolve_member(const Client& client, const std::string& given);
+
+}  // namespace vow::cli

@@ -1,0 +1,60 @@
+// vow config print|validate
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/config_flags.h"
+#include "coordinator/cli/format/table.h"
+
+namespace vow::cli {
+namespace {
+
+Exit print_config(const Context& context, const ConfigFlags& flags, bool with_origin) {
+  Poco::JSON::Array list;
+  std::string toml;
+  for (const Setting& setting : effective_config(context, flags).settings) {
+    JsonObject object = json_object();
+    object.set("key", setting.key);
+    object.set("value", setting.value);
+    object.set("origin", setting.origin);
+    list.add(object);
+    const std::string line = to_toml(setting.key, setting.value);
+    toml += with_origin ? fmt::format("{:<48} # {}\n", line, cleaned(setting.origin)) : line + "\n";
+  }
+  JsonObject all = json_object();
+  all.set("settings", list);
+  context.print(all, toml);
+  return Exit::ok;
+}
+
+Exit validate_config(const Context& context, const std::string& path) {
+  const ParsedFile file = read_config_file(path);
+  resolve_or_fail(context, file);
+  JsonObject result = json_object();
+  result.set("valid", true);
+  context.print(result, fmt::format("{}: {} settings, all allowed.\n", path, file.given.size()));
+  return Exit::ok;
+}
+
+}  // namespace
+
+void add_config(CLI::App& app, Context& context) {
+  CLI::App* config = add_group(app, "config", "The configuration of `vow serve`");
+  const auto flags = std::make_shared<ConfigFlags>();
+  const auto with_origin = std::make_shared<bool>();
+  CLI::App* printed = add_verb(
+      *config, context, "print", "Prints the effective configuration as TOML; takes the flags of serve",
+      "vow config print --origin --config vow.toml",
+      [&context, flags, with_origin] { return print_config(context, *flags, *with_origin); });
+  printed->add_flag("--origin", *with_origin, "also where each value comes from");
+  add_config_flags(*printed, *flags);
+
+  const auto path = std::make_shared<std::string>();
+  CLI::App* validated = add_verb(
+      *config, context, "validate", "Checks a configuration file and starts nothing",
+      "vow config validate /etc/vow/vow.toml", [&context, path] { return validate_config(context, *path); });
+  validated->add_option("file", *path, "the file")->required()->option_text("FILE");
+}
+
+}  // namespace vow::cli

@@ -1,0 +1,28 @@
+// The configuration flags that `vow serve` and `vow config print` share.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "coordinator/cli/commands/flags.h"
+
+namespace vow::cli {
+
+struct ConfigFlags {
+  const CLI::App* subcommand = nullptr;  // knows which flags were given
+  std::string file;
+  bool dev = false;
+  std::map<std::string, std::string> values;  // by key
+  std::vector<std::string> policies;          // POLICY, or RESOURCE=POLICY
+};
+
+void add_config_flags(CLI::App& verb, ConfigFlags& flags);
+
+[[nodiscard]] ParsedFile read_config_file(const std::string& path);
+// Validates the settings. Reports every error, and throws the last one as CommandFailed.
+EffectiveConfig resolve_or_fail(const Context& context, ParsedFile settings);
+// Combines the file, the environment and the flags, in ascending order of precedence.
+[[nodiscard]] EffectiveConfig effective_config(const Context& context, const ConfigFlags& flags);
+
+}  // namespace vow::cli

@@ -1,0 +1,46 @@
+#include "coordinator/cli/commands/flags.h"
+
+#include <fmt/format.h>
+
+#include "coordinator/common/base/units.h"
+
+namespace vow::cli {
+namespace {
+
+constexpr const char* admin_actions_heading = "Admin actions";
+
+}  // namespace
+
+CLI::App* add_verb(CLI::App& parent, Context& context, const std::string& name, const std::string& help,
+                   const std::string& example, std::function<Exit()> run) {
+  CLI::App* verb = parent.add_subcommand(name, help);
+  verb->footer("Global options: -o,--output FORMAT, --endpoints LIST (see `vow help`)\n\nExample:\n  " +
+               example);
+  verb->callback([&context, run = std::move(run)] { context.chosen = run; });
+  return verb;
+}
+
+CLI::App* add_group(CLI::App& parent, const std::string& name, const std::string& help) {
+  CLI::App* group = parent.add_subcommand(name, help);
+  group->require_subcommand(1);
+  group->footer("`vow help " + name + " SUBCOMMAND` shows a subcommand's flags and an example.");
+  return group;
+}
+
+std::chrono::milliseconds duration_of(const char* flag, const std::string& text) {
+  const auto ms = parse_duration_ms(text);
+  if (!ms)
+    throw CommandFailed({fmt::format("{} cannot be '{}'", flag, text), flag,
+                         "it must be a duration such as 10s", "", "VOW-4005"});
+  return std::chrono::milliseconds(*ms);
+}
+
+CLI::App* as_admin_action(CLI::App* subcommand, Context& context) {
+  subcommand->add_option("--reason", context.reason, "required: why; recorded with who asked")
+      ->option_text("TEXT");
+  return subcommand->group(admin_actions_heading);
+}
+
+bool is_admin_action(const CLI::App& subcommand) { return subcommand.get_group() == admin_actions_heading; }
+
+}  // namespace vow::cli

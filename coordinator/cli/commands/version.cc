@@ -1,0 +1,24 @@
+// vow version
+#include <fmt/format.h>
+
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/flags.h"
+#include "coordinator/raft/options.h"
+
+namespace vow::cli {
+
+Exit print_version(const Context& context) {
+  const std::uint32_t records = raft::Options().version;
+  JsonObject object = json_object();
+  object.set("version", VOW_VERSION);
+  object.set("records", records);
+  context.print(object, fmt::format("vow {}, records of version {}\n", VOW_VERSION, records));
+  return Exit::ok;
+}
+
+void add_version(CLI::App& app, Context& context) {
+  add_verb(app, context, "version", "Shows this program's version", "vow version -o json",
+           [&context] { return print_version(context); });
+}
+
+}  // namespace vow::cli

@@ -1,0 +1,16 @@
+// Cluster members for display.
+#pragma once
+
+#include <string>
+
+#include "thrift/gen/client/client_types.h"
+
+namespace vow::cli {
+
+// Returns "name (id)", or the ID of a member without a name.
+[[nodiscard]] std::string display_name(const wire::Member& member);
+[[nodiscard]] std::string members_table(const wire::Cluster& cluster, bool colour);
+// Returns sentences about missing members or a missing leader; an empty string if the cluster is healthy.
+[[nodiscard]] std::string cluster_warnings(const wire::Cluster& cluster);
+
+}  // namespace vow::cli

@@ -1,0 +1,20 @@
+// JSON output.
+#pragma once
+
+#include <string>
+
+#include "coordinator/common/json/json.h"
+
+namespace vow::cli {
+
+using JsonObject = Poco::JSON::Object;
+
+// Returns an object that keeps its members in insertion order.
+[[nodiscard]] inline JsonObject json_object() { return JsonObject(Poco::JSON_PRESERVE_KEY_ORDER); }
+// Parses an object and keeps the order of its members. Returns null if `text` is not a JSON object.
+[[nodiscard]] json::Object parse_json(const std::string& text);
+
+// Formats a value with indentation and a final newline.
+[[nodiscard]] std::string pretty(const json::Value& value);
+
+}  // namespace vow::cli

@@ -1,0 +1,27 @@
+// vow check perf
+#include "tests/cli/commands/fixture.h"
+
+namespace vow::cli {
+namespace {
+
+TEST_F(Verbs, CheckPerfMeasuresAndSaysWhatToExpect) {
+  node_.answer("GET", "/livez", "{}");
+  const Said said = say({"check", "perf", "--duration", "20ms", "--data-dir", "/tmp"});
+  EXPECT_THAT(said.out, AllOf(ContainsRegex("write and sync 4 KiB in /tmp +[0-9]+ +[0-9]+ +[0-9]+\n"),
+                              ContainsRegex("round trip over loopback +[0-9]+ +[0-9]+ +[0-9]+\n"),
+                              ContainsRegex("round trip to the node at 127.0.0.1:[0-9]+ +[0-9]+"),
+                              HasSubstr("transactions a second")))
+      << said.err;
+}
+
+TEST_F(Verbs, CheckPerfNeedsADirectoryAndNoNode) {
+  EXPECT_THAT(say({"check", "perf", "--duration", "5ms", "--data-dir", "/no/such"}).err,
+              HasSubstr("No such file"));
+  const Said alone =
+      vow_says({"check", "perf", "--duration", "5ms", "--data-dir", "/tmp", "--endpoints", "127.0.0.1:1"});
+  EXPECT_THAT(alone.out,
+              AllOf(HasSubstr("No node answers at 127.0.0.1:1"), Not(HasSubstr("round trip to the node"))));
+}
+
+}  // namespace
+}  // namespace vow::cli

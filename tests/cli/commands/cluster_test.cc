@@ -1,0 +1,136 @@
+// vow cluster
+#include <sstream>
+
+#include "coordinator/cluster/discovery/discovery.h"
+#include "tests/cli/commands/fixture.h"
+
+namespace vow::cli {
+namespace {
+
+// A leader's view of three voters and a learner, of which the second and the learner are heard, or are not.
+std::string cluster_of_three(const std::string& second_is_active,
+                             const std::string& learner_is_active = "true") {
+  return R"({"node":"1","leading":true,"leader":"1","term":4,"committed":120,"applied":120,"snapshot":100,"members":[
+    {"node":"1","role":"leader","peer":"a:7401","client":"a:7400","http":"","matched":120,"active":true},
+    {"node":"2","name":"node-b","role":"follower","peer":"b:7401","client":"b:7400","http":"","matched":90,"active":)" +
+         second_is_active + R"(},
+    {"node":"3","role":"follower","peer":"c:7401","client":"c:7400","http":"","matched":120,"active":true},
+    {"node":"4","role":"learner","peer":"d:7401","client":"d:7400","http":"","active":)" +
+         learner_is_active + "}]}";
+}
+
+TEST_F(Verbs, StatusShowsMembersAndWhoLeads) {
+  node_.answer("GET", "/v1/cluster", cluster_of_three("true"));
+  const Said said = say({"cluster", "status"});
+  EXPECT_EQ(said.exit, Exit::ok);
+  EXPECT_THAT(said.out,
+              AllOf(ContainsRegex("2 +node-b +follower +b:7401 +b:7400 +30 +yes\n"),
+                    HasSubstr("Node 1 leads in term 4. Committed up to entry 120, snapshot at 100.\n")));
+}
+
+TEST_F(Verbs, StatusIsDegradedIfAMemberIsNotHeard) {
+  node_.answer("GET", "/v1/cluster", cluster_of_three("false"));
+  const Said said = say({"cluster", "status"});
+  EXPECT_EQ(said.exit, Exit::degraded);
+  EXPECT_THAT(said.out, AllOf(HasSubstr("The leader does not hear from member node-b (2), which votes."),
+                              HasSubstr("No further member may fail")));
+  EXPECT_EQ(say({"cluster", "status", "-o", "json"}).exit, Exit::degraded);
+}
+
+TEST_F(Verbs, ALearnerThatIsNotHeardEndangersNothing) {
+  node_.answer("GET", "/v1/cluster", cluster_of_three("true", "false"));
+  const Said said = say({"cluster", "status"});
+  EXPECT_EQ(said.exit, Exit::degraded);
+  EXPECT_THAT(said.out, AllOf(HasSubstr("from member 4, which learns."), Not(HasSubstr("may fail"))));
+}
+
+TEST_F(Verbs, StatusIsDegradedIfNobodyLeads) {
+  node_.answer(
+      "GET", "/v1/cluster",
+      R"({"node":"1","leading":false,"leader":"","term":4,"committed":1,"applied":1,"snapshot":0,"members":[]})");
+  const Said said = say({"cluster", "status"});
+  EXPECT_EQ(said.exit, Exit::degraded);
+  EXPECT_THAT(said.out, HasSubstr("Nobody leads"));
+}
+
+TEST_F(Verbs, VersionsAreDegradedWhileTheyDiffer) {
+  const auto members = [](const std::string& of_second) {
+    return R"({"records":1,"members":[{"node":"1","records":2},{"node":"2","records":)" + of_second + "}]}";
+  };
+  node_.answer("GET", "/v1/cluster/versions", members("2"));
+  EXPECT_EQ(say({"cluster", "versions"}).exit, Exit::ok);
+  node_.answer("GET", "/v1/cluster/versions", members("1"));
+  const Said said = say({"cluster", "versions"});
+  EXPECT_EQ(said.exit, Exit::degraded);
+  EXPECT_THAT(said.out, AllOf(ContainsRegex("2 +1\n"), HasSubstr("Records of version 1 are written"),
+                              HasSubstr("Newer ones wait until every member runs the newer program.")));
+}
+
+TEST_F(Verbs, MembersAreChangedByTheirIds) {
+  node_.answer("POST", "/v1/cluster/members", "{}");
+  node_.answer("POST", "/v1/cluster/members/18446744073709551615/promote", "{}");
+  node_.answer("DELETE", "/v1/cluster/members/7", "{}");
+  node_.answer("POST", "/v1/cluster/transfer", "{}");
+  EXPECT_EQ(
+      say({"cluster", "add", "7", "--peer", "d:1", "--client", "d:2", "--http", "d:3", "--reason", "x"}).exit,
+      Exit::ok);
+  EXPECT_EQ(say({"cluster", "promote", "18446744073709551615", "--reason", "x"}).exit, Exit::ok);
+  EXPECT_EQ(say({"cluster", "remove", "7", "--reason", "x"}).exit, Exit::ok);
+  EXPECT_EQ(say({"cluster", "transfer-leadership", "7", "--reason", "x"}).exit, Exit::ok);
+  ASSERT_THAT(node_.changes(), SizeIs(4));
+  const Json added = Json::parse(node_.changes()[0].body);
+  EXPECT_EQ(added.text("node"), "7");
+  EXPECT_EQ(added.text("peer") + added.text("client") + added.text("http"), "d:1d:2d:3");
+  EXPECT_EQ(Json::parse(node_.changes()[2].body).text("why"), "x");
+  EXPECT_EQ(Json::parse(node_.changes()[3].body).text("node"), "7");
+}
+
+// What a node with a new disk says is to be typed as it is, but for the addresses.
+TEST_F(Verbs, TheAdviceToAddANodeIsACommand) {
+  node_.answer("POST", "/v1/cluster/members", "{}");
+  const std::string advice = discovery::how_to_add(NodeId(7), "d:1");
+  const std::size_t begin = advice.find("`vow ") + 5;
+  std::istringstream words(advice.substr(begin, advice.find('`', begin) - begin));
+  std::vector<std::string> arguments;
+  for (std::string word; words >> word;) arguments.push_back(word == "HOST:PORT" ? "d:2" : word);
+  const Said said = say(arguments);
+  EXPECT_EQ(said.exit, Exit::ok) << said.err;
+  ASSERT_THAT(node_.changes(), SizeIs(1));
+  EXPECT_EQ(Json::parse(node_.changes()[0].body).text("peer"), "d:1");
+}
+
+TEST_F(Verbs, WhatIsNoNodeIsNotSent) {
+  for (const char* node : {"a", "0", "-1", "18446744073709551616"})
+    EXPECT_EQ(say({"cluster", "promote", "--reason", "x", "--", node}).exit, Exit::error) << node;
+  EXPECT_EQ(
+      say({"cluster", "add", "7", "--peer", "d", "--client", "d:2", "--http", "d:3", "--reason", "x"}).exit,
+      Exit::error);
+  EXPECT_THAT(node_.changes(), IsEmpty());
+}
+
+TEST_F(Verbs, MembersAreListedRegardlessOfHealth) {
+  node_.answer("GET", "/v1/cluster", cluster_of_three("false"));
+  const Said said = say({"cluster", "members"});
+  EXPECT_EQ(said.exit, Exit::ok);
+  EXPECT_THAT(said.out, ContainsRegex("2 +node-b +follower"));
+}
+
+TEST_F(Verbs, MemberIsFoundByName) {
+  node_.answer("GET", "/v1/cluster", cluster_of_three("true"));
+  node_.answer("DELETE", "/v1/cluster/members/2", "{}");
+  EXPECT_THAT(say({"cluster", "remove", "node-b", "--reason", "x"}).out,
+              HasSubstr("Node node-b (2) is no member"));
+  for (const char* unknown : {"node-", ""})
+    EXPECT_THAT(say({"cluster", "remove", unknown, "--reason", "x"}).err, HasSubstr("no member has"));
+  EXPECT_THAT(node_.changes(), SizeIs(1));
+}
+
+TEST_F(Verbs, DuplicateMemberNameIsAmbiguous) {
+  std::string cluster = cluster_of_three("true");
+  node_.answer("GET", "/v1/cluster", cluster.insert(cluster.find(R"("node":"3")"), R"("name":"node-b",)"));
+  EXPECT_THAT(say({"cluster", "remove", "node-b", "--reason", "x"}).err, HasSubstr("node-b (2), node-b (3)"));
+  EXPECT_THAT(node_.changes(), IsEmpty());
+}
+
+}  // namespace
+}  // namespace vow::cli

@@ -1,0 +1,41 @@
+// vow participants
+#include "tests/cli/commands/fixture.h"
+
+namespace vow::cli {
+namespace {
+
+class Participants : public Verbs {
+ protected:
+  void serve(const std::string& instances, const std::string& backlog, const std::string& failing) {
+    node_.answer("GET", "/v1/resources",
+                 R"({"node":"1","leading":true,"resources":[{"resource":"payments-db","instances":)" +
+                     instances + R"(,"backlog":)" + backlog + R"(,"failing":)" + failing +
+                     R"(,"oldest_ms":2500,"done":77}]})");
+    node_.answer(
+        "GET", "/v1/sessions",
+        R"({"node":"1","leading":true,"sessions":[{"session":"5","process":"payments@host","silent_ms":30,
+      "polling":true,"serves":[{"resource":"payments-db","weight":1}],"serves_left_out":0,"in_flight":2,"queued":0}]})");
+  }
+};
+
+TEST_F(Participants, AreShownByResourceAndProcess) {
+  serve("1", "3", "0");
+  const Said said = say({"participants"});
+  EXPECT_EQ(said.exit, Exit::ok) << said.err;
+  EXPECT_THAT(said.out, AllOf(ContainsRegex("payments-db +1 +3 +0 +2.5s +77\n"),
+                              ContainsRegex("5 +payments@host +payments-db +yes +30ms +2 +0\n")));
+}
+
+TEST_F(Participants, ThatFailOrAreMissingNeedAttention) {
+  serve("0", "3", "0");
+  EXPECT_EQ(say({"participants"}).exit, Exit::degraded);
+  EXPECT_THAT(say({"participants"}).out,
+              HasSubstr("3 commands wait for payments-db, and no process serves it."));
+  serve("1", "3", "2");
+  EXPECT_THAT(say({"participants"}).out, HasSubstr("2 commands for payments-db failed"));
+  EXPECT_THAT(say({"participants", "-o", "json"}).out,
+              AllOf(HasSubstr("\"resources\""), HasSubstr("\"sessions\"")));
+}
+
+}  // namespace
+}  // namespace vow::cli

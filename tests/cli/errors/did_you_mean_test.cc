@@ -1,0 +1,14 @@
+#include "coordinator/cli/errors/did_you_mean.h"
+
+#include <gtest/gtest.h>
+
+namespace vow::cli {
+namespace {
+
+TEST(Nearest, IsTheWordWithTheFewestEdits) {
+  EXPECT_EQ(nearest("statu", {"start", "status", "stop"}), "status");
+  EXPECT_EQ(nearest("x", {}), "");
+}
+
+}  // namespace
+}  // namespace vow::cli
