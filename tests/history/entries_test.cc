@@ -1,0 +1,105 @@
+// Property tests: an entry read from the history gives the same view as the value from which it was written.
+#include "coordinator/history/entries.h"
+
+#include <gmock/gmock.h>
+
+#include "coordinator/service/saga/saga_view.h"
+#include "coordinator/service/txn/txn_view.h"
+#include "tests/state/machine/generator.h"
+
+namespace vow::history {
+namespace {
+
+class HistoryEntries : public ::testing::Test {
+ protected:
+  // Assigns a random value to the field.
+  template <class T>
+  void vary(const std::string& name, T& field) {
+    field = generator_.make<T>();
+    printer_.field(name, field);
+  }
+  static void expect_view(Kind kind, std::uint64_t at_ms, const std::string& bytes, const Shown& expected) {
+    std::string block;
+    append(block, {kind, at_ms, bytes});
+    EXPECT_EQ(shown(entries_in(block).at(0)), expected);
+    EXPECT_FALSE(shown({kind, at_ms, std::string_view(bytes).substr(0, bytes.size() - 1)}));
+    EXPECT_FALSE(shown({kind, at_ms, bytes + '\0'}));
+  }
+
+  machine::test::Generator generator_{1};
+  machine::test::Printer printer_;
+};
+
+TEST_F(HistoryEntries, PreserveCommitsAndForcedBranches) {
+  for (int i = 0; i < 100; ++i) {
+    machine::DecideWith decide;
+    txn::Force force;
+    vary("decide", decide);
+    vary("force", force);
+    expect_view(Kind::command, 1, machine::encode(decide), services::shown(decide.decide, decide.name));
+    expect_view(Kind::command, 1, machine::encode(force), services::shown(force));
+  }
+  EXPECT_THAT(printer_.constant_fields(), ::testing::IsEmpty());
+}
+
+TEST_F(HistoryEntries, PreserveRollbacks) {
+  for (std::size_t i = 0; i < 100; ++i) {
+    services::RecentTransactions::Ended ended;
+    ended.answer = {txn::Verdict::rolled_back, static_cast<txn::Reason>(i % 12)};
+    vary("xid", ended.xid);
+    vary("at_ms", ended.at_ms);
+    vary("name", ended.name);
+    vary("why", ended.why);
+    ended.branches.resize(i % 7);
+    std::size_t state = 0;
+    for (txn::OpenBranch& branch : ended.branches) {
+      vary("preparation", branch.preparation);
+      vary("resource", branch.resource);
+      branch.standing = static_cast<txn::OpenBranch::Standing>(state++);
+    }
+    expect_view(Kind::rollback, ended.at_ms, bytes_of(ended), services::shown(ended));
+  }
+  EXPECT_THAT(printer_.constant_fields(), ::testing::IsEmpty());
+}
+
+TEST_F(HistoryEntries, PreserveAttempts) {
+  for (std::int64_t i = 0; i < 100; ++i) {
+    sagas::SagaId id;
+    wire::SagaShown saga;
+    wire::AttemptShown& attempt = saga.attempts.emplace_back();
+    vary("id", id);
+    vary("name", saga.name);
+    vary("step", attempt.step);
+    vary("undoes", attempt.undoes);
+    vary("took_ms", attempt.took_ms);
+    vary("came_to", attempt.came_to);
+    vary("text", attempt.text);
+    attempt.nth = i;
+    attempt.at_ms = 7;
+    saga.saga = to_string(id);
+    expect_view(Kind::attempt, 7, bytes_of(id, saga.name, attempt), saga);
+  }
+  EXPECT_THAT(printer_.constant_fields(), ::testing::IsEmpty());
+}
+
+TEST_F(HistoryEntries, PreserveFinishedSagas) {
+  machine::Machine state;
+  machine::test::Generator workload(1, &state);
+  state.apply(workload.position(), workload.bootstrap());
+  std::set<sagas::State> final_states;
+  for (std::uint64_t i = 0; i < 10'000; ++i) {
+    const machine::Command command = workload.command();
+    state.apply(workload.position(), command);
+    if (!state.ended()) continue;
+    const services::RecentSagas::Ended ended{*state.ended(), i};
+    printer_.print(*state.ended());
+    final_states.insert(ended.saga.state());
+    expect_view(Kind::saga, i, bytes_of(ended), services::shown(ended));
+  }
+  EXPECT_EQ(final_states.size(), 3u);
+  // A saga moves the output of an admin action into the step, and a finished saga accepts no more steps.
+  EXPECT_THAT(printer_.constant_fields(), ::testing::IsSubsetOf({"sagas::Act.output", "sagas::Saga.open"}));
+}
+
+}  // namespace
+}  // namespace vow::history

@@ -1,0 +1,170 @@
+// Generates random commands in which every field varies.
+#pragma once
+
+#include <array>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "coordinator/common/base/random.h"
+#include "tests/state/machine/reflection.h"
+
+namespace vow::machine::test {
+
+class Generator {
+ public:
+  // Without a machine, values are arbitrary: integers of all widths and strings of any bytes. With one, they
+  // come from small ranges and refer to its transactions, sagas and locks, so that commands take effect.
+  explicit Generator(std::uint64_t seed, const Machine* machine = nullptr)
+      : random_(seed), machine_(machine), cluster_{between(1, 1'000), between(1, 1'000)} {}
+
+  [[nodiscard]] Found bootstrap() const { return cluster_; }
+  // Returns the log position at which to apply the latest command.
+  [[nodiscard]] storage::LogPosition position() const { return {Index(1), Term(term_)}; }
+
+  Command command() {
+    now_ms_ += random_.chance(0.002) ? 7'200'000 : random_.below(2'000);
+    // Most other commands need a decision, a saga or a lock to act on.
+    if (random_.chance(0.15)) return make<DecideWith>();
+    if (random_.chance(0.15)) return make<locks::Record>();
+    if (random_.chance(0.1)) return make<sagas::Acted>();
+    return make<Command>();
+  }
+
+  template <class T>
+  T make() {
+    T value{};
+    fill(value);
+    return value;
+  }
+
+  // The visitor for reflect().
+  template <class T>
+  void operator()(const std::string& name, T& field) {
+    fill(field);
+    if constexpr (std::is_same_v<T, std::uint64_t>) {
+      if (machine_ != nullptr && name.ends_with(".stamp_ms")) field = now_ms_;
+    }
+  }
+
+ private:
+  std::uint32_t between(std::uint32_t low, std::uint32_t high) {
+    return static_cast<std::uint32_t>(random_.between(low, high));
+  }
+
+  // Returns a random record of a table, or null.
+  auto pick(const auto& table) -> decltype(table.at(0)) {
+    for (int attempt = 0; attempt < 20 && table.slots() > 0; ++attempt) {
+      if (const auto* record = table.at(random_.below(table.slots()))) return record;
+    }
+    return nullptr;
+  }
+
+  txn::Xid new_xid() {
+    sequence_ += between(1, 100);
+    return {cluster_.cell, cluster_.incarnation, term_, between(1, 30), now_ms_, between(1, 3), sequence_};
+  }
+
+  template <class T>
+  void fill(T& value) {
+    if constexpr (std::is_same_v<T, bool>) {
+      value = random_.chance(0.5);
+    } else if constexpr (std::is_integral_v<T>) {
+      value = static_cast<T>(machine_ ? random_.below(3) : random_.next() >> random_.below(64));
+    } else {
+      reflect(*this, value);
+      adjust(value);
+    }
+  }
+  void fill(std::string& text) {
+    text.resize(random_.below(machine_ ? 3 : 40));
+    for (char& c : text) c = static_cast<char>(machine_ ? between('a', 'b') : between(0, 255));
+  }
+  void fill(txn::BranchName& name) {
+    name = *txn::BranchName::from(std::array{"a", "b-1", "0123456789"}[random_.below(3)]);
+  }
+  void fill(txn::Xid& xid) {
+    const txn::Decision* decision = machine_ ? pick(machine_->decisions()) : nullptr;
+    xid = decision ? decision->xid : new_xid();
+  }
+  void fill(sagas::Act::Kind& kind) { kind = static_cast<sagas::Act::Kind>(between(1, 5)); }
+  void fill(Term& term) { term = Term(random_.chance(0.3) ? 0 : term_); }
+  void fill(locks::LeaseId& id) {
+    const locks::Lease* lease = machine_ ? pick(machine_->locks().leases()) : nullptr;
+    id = lease ? lease->id : locks::LeaseId(make<std::uint64_t>());
+  }
+  template <class Tag>
+  void fill(Number<Tag>& number) {
+    number = Number<Tag>(make<std::uint64_t>());
+  }
+  template <class T>
+  void fill(std::optional<T>& value) {
+    if (random_.chance(0.6)) value = make<T>();
+  }
+  template <class T>
+  void fill(std::vector<T>& list) {
+    list.resize(random_.below(machine_ || random_.chance(0.95) ? 4 : 20));
+    for (T& element : list) fill(element);
+  }
+  template <class... T>
+  void fill(std::variant<T...>& value) {
+    std::uint64_t index = random_.below(sizeof...(T));
+    ((index-- == 0 ? void(value = make<T>()) : void()), ...);
+  }
+
+  // adjust() establishes the invariants of a type after its fields were filled independently.
+  void adjust(auto&) {}
+  void adjust(txn::NamedBranch& branch) { branch.resource += "db"; }
+  void adjust(txn::Decide& decide) { decide.xid = new_xid(); }
+  void adjust(txn::Advance& advance) { advance.horizon_ms = random_.below(now_ms_); }
+  void adjust(txn::SetTime& set) {
+    if (!random_.chance(0.1)) return;
+    ++term_;
+    set.stamp_ms = now_ms_ -= random_.below(400'000);
+  }
+  void adjust(DecideWith& decide) {
+    std::uint32_t nth = 0;
+    for (sagas::Begin& begin : decide.sagas)
+      begin = {{decide.decide.xid, nth++}, begin.definition, decide.decide.stamp_ms};
+    if (decide.step) decide.step->by = decide.decide.xid;
+  }
+  void adjust(sagas::SagaId& id) {
+    if (const auto* running = machine_ ? pick(machine_->sagas()) : nullptr) id = running->id;
+  }
+  void adjust(sagas::Step& step) {
+    step.is_pivot = random_.chance(0.1);
+    for (std::size_t& index : step.after) index %= sagas::steps_max;
+  }
+  void adjust(sagas::Definition& definition) {
+    for (std::size_t i = 0; i < definition.steps.size(); ++i) {
+      if (i == 0) definition.steps[i].after.clear();
+      for (std::size_t& index : definition.steps[i].after) index %= i;
+    }
+  }
+  void adjust(sagas::Task& task) { task.step %= sagas::steps_max; }
+  void adjust(sagas::StepDone& done) { done.step %= sagas::steps_max; }
+  void adjust(sagas::StepUndone& undone) { undone.step %= sagas::steps_max; }
+  void adjust(sagas::AddStep& add) { add.place %= sagas::steps_max; }
+  void adjust(sagas::Act& act) { act.step %= sagas::steps_max; }
+  void adjust(sagas::Reason& reason) {
+    if (reason.refused) *reason.refused %= sagas::steps_max;
+  }
+  void adjust(sagas::TurnBack& abort) {
+    if (abort.judged_in == Term(0)) abort.judged_in.reset();
+  }
+  void adjust(locks::Request& request) { request.number += random_.below(5); }
+  void adjust(locks::Revoke& revoke) {
+    const locks::Entry* entry = machine_ ? pick(machine_->locks().entries()) : nullptr;
+    if (entry != nullptr) revoke = {entry->name, entry->token, revoke.reason};
+  }
+
+  Random random_;
+  const Machine* machine_;
+  Found cluster_;
+  std::uint32_t term_ = 2;
+  std::uint32_t sequence_ = 0;
+  std::uint64_t now_ms_ = 1'700'000'000'000;
+};
+
+}  // namespace vow::machine::test
