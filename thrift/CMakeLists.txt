@@ -46,4 +46,18 @@ if(VOW_SANITIZE_ADDRESS)
 endif()
 if(VOW_BUILD_COORDINATOR)
   vow_thrift(peer moveable_types,cob_style Peer.cpp peer_types.cpp)
+
+  # Stored records need no generated structs, only a header that declares their fields.
+  set(records ${PROJECT_BINARY_DIR}/generated/thrift/gen/records)
+  add_custom_command(
+    OUTPUT ${records}/schema.h
+    COMMAND ${CMAKE_COMMAND} -E make_directory ${records}
+    COMMAND ${VOW_THRIFT} --gen xml -out ${records} records.thrift
+    COMMAND ${VOW_PYTHON} -B records.py ${records}
+    WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+    DEPENDS records.thrift records.py
+    COMMENT "Generating from records.thrift")
+  add_library(vow_thrift_records INTERFACE ${records}/schema.h)
+  target_include_directories(vow_thrift_records SYSTEM INTERFACE ${PROJECT_BINARY_DIR}/generated)
+  target_link_libraries(vow_thrift_records INTERFACE ${VOW_LIBTHRIFT})
 endif()

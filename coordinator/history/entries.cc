@@ -3,8 +3,20 @@
 #include "coordinator/common/base/bytes.h"
 #include "coordinator/service/saga/saga_view.h"
 #include "coordinator/service/txn/txn_view.h"
-#include "coordinator/state/machine/command.h"
-#include "coordinator/state/machine/saga_fields.h"
+#include "coordinator/state/machine/record_fields.h"
+
+// These overloads are found by argument-dependent lookup on the codec.
+namespace vow::machine {
+
+void map_fields(auto& codec, Is<txn::OpenBranch> auto& v) {
+  schema::RolledBackBranch(codec, v.preparation.branch, v.preparation.nonce, v.resource, v.standing);
+}
+void map_fields(auto& codec, Is<services::RecentTransactions::Ended> auto& v) {
+  schema::Rollback(codec, v.xid, v.answer.reason, v.name, v.why, v.branches);
+}
+void map_fields(auto& codec, Is<wire::Gap> auto& v) { schema::HistoryGap(codec, v.from_ms, v.lost); }
+
+}  // namespace vow::machine
 
 namespace vow::history {
 namespace {
@@ -12,56 +24,48 @@ namespace {
 using services::RecentSagas;
 using services::RecentTransactions;
 
+struct AttemptEntry {
+  sagas::SagaId saga;
+  std::string saga_name;
+  wire::AttemptShown attempt;
+};
+
+void map_fields(auto& codec, machine::Is<AttemptEntry> auto& v) {
+  machine::schema::StepAttempt(codec, v.saga, v.saga_name, v.attempt.step, v.attempt.undoes, v.attempt.nth,
+                               v.attempt.took_ms, v.attempt.came_to, v.attempt.text);
+}
+
 std::optional<Shown> shown_of_command(const Entry& entry) {
   const auto command = machine::decode(entry.bytes);
   if (!command) return std::nullopt;
-  if (const auto* decide = std::get_if<txn::Decide>(&*command)) return services::shown(*decide, {});
-  if (const auto* with = std::get_if<machine::DecideWith>(&*command))
-    return services::shown(with->decide, with->name);
+  if (const auto* decide = std::get_if<machine::Decide>(&*command))
+    return services::shown(*decide, decide->name);
   if (const auto* force = std::get_if<txn::Force>(&*command)) return services::shown(*force);
   return std::nullopt;
 }
 
 std::optional<Shown> shown_of_rollback(const Entry& entry) {
-  ByteReader in(entry.bytes);
-  bool ok = true;
   RecentTransactions::Ended ended;
-  ended.xid = machine::get_xid(in);
-  ended.answer = {txn::Verdict::rolled_back, static_cast<txn::Reason>(in.u8())};
+  if (!machine::decode_struct(entry.bytes, ended)) return std::nullopt;
+  ended.answer.verdict = txn::Verdict::rolled_back;
   ended.at_ms = entry.at_ms;
-  ended.name = in.bytes();
-  ended.why = in.bytes();
-  for (std::size_t left = machine::get_count(in, ok); left > 0 && ok; --left) {
-    txn::OpenBranch& branch = ended.branches.emplace_back();
-    branch.preparation = machine::get_preparation(in, ok);
-    branch.resource = in.bytes();
-    branch.standing = static_cast<txn::OpenBranch::Standing>(in.u8());
-  }
-  if (!ok || !in.at_end()) return std::nullopt;
   return services::shown(ended);
 }
 
 std::optional<Shown> shown_of_saga(const Entry& entry) {
-  ByteReader in(entry.bytes);
-  auto running = machine::get_running(in);
-  if (!running || !in.at_end()) return std::nullopt;
-  return services::shown(RecentSagas::Ended{*std::move(running), entry.at_ms});
+  machine::DecodedSaga saga;
+  if (!machine::decode_struct(entry.bytes, saga)) return std::nullopt;
+  return services::shown(RecentSagas::Ended{*std::move(saga.running), entry.at_ms});
 }
 
 std::optional<Shown> shown_of_attempt(const Entry& entry) {
-  ByteReader in(entry.bytes);
+  AttemptEntry decoded;
+  if (!machine::decode_struct(entry.bytes, decoded)) return std::nullopt;
+  decoded.attempt.at_ms = static_cast<std::int64_t>(entry.at_ms);
   wire::SagaShown saga;
-  saga.saga = to_string(machine::get_saga_id(in));
-  saga.name = in.bytes();
-  wire::AttemptShown& attempt = saga.attempts.emplace_back();
-  attempt.step = in.bytes();
-  attempt.undoes = in.u8() == 1;
-  attempt.nth = in.u32();
-  attempt.took_ms = static_cast<std::int64_t>(in.u64());
-  attempt.came_to = in.bytes();
-  attempt.text = in.bytes();
-  attempt.at_ms = static_cast<std::int64_t>(entry.at_ms);
-  if (!in.at_end()) return std::nullopt;
+  saga.saga = to_string(decoded.saga);
+  saga.name = std::move(decoded.saga_name);
+  saga.attempts.push_back(std::move(decoded.attempt));
   return saga;
 }
 
@@ -88,38 +92,26 @@ std::vector<Entry> entries_in(std::string_view entries) {
   return all;
 }
 
-std::string bytes_of(const RecentTransactions::Ended& rollback) {
-  ByteWriter out;
-  machine::put(out, rollback.xid);
-  out.u8(static_cast<std::uint8_t>(rollback.answer.reason));
-  out.bytes(rollback.name);
-  out.bytes(rollback.why);
-  out.u32(static_cast<std::uint32_t>(rollback.branches.size()));
-  for (const txn::OpenBranch& branch : rollback.branches) {
-    machine::put(out, branch.preparation);
-    out.bytes(branch.resource);
-    out.u8(static_cast<std::uint8_t>(branch.standing));
-  }
-  return out.take();
-}
+std::string bytes_of(const RecentTransactions::Ended& rollback) { return machine::encode_struct(rollback); }
 
-std::string bytes_of(const RecentSagas::Ended& saga) {
-  ByteWriter out;
-  machine::put(out, saga);
-  return out.take();
-}
+std::string bytes_of(const RecentSagas::Ended& saga) { return machine::encode_struct(saga); }
 
 std::string bytes_of(const sagas::SagaId& saga, const std::string& name, const wire::AttemptShown& attempt) {
-  ByteWriter out;
-  machine::put(out, saga);
-  out.bytes(name);
-  out.bytes(attempt.step);
-  out.u8(attempt.undoes ? 1 : 0);
-  out.u32(static_cast<std::uint32_t>(attempt.nth));
-  out.u64(static_cast<std::uint64_t>(attempt.took_ms));
-  out.bytes(attempt.came_to);
-  out.bytes(attempt.text);
-  return out.take();
+  return machine::encode_struct(AttemptEntry{saga, name, attempt});
+}
+
+std::string gap_bytes(std::uint64_t from_ms, bool is_lost) {
+  wire::Gap gap;
+  gap.from_ms = static_cast<std::int64_t>(from_ms);
+  gap.lost = is_lost;
+  return machine::encode_struct(gap);
+}
+
+std::optional<wire::Gap> decode_gap(const Entry& entry) {
+  wire::Gap gap;
+  if (!machine::decode_struct(entry.bytes, gap)) return std::nullopt;
+  gap.to_ms = static_cast<std::int64_t>(entry.at_ms);
+  return gap;
 }
 
 std::optional<Shown> shown(const Entry& entry) {

@@ -1,4 +1,4 @@
-// What one entry of the history says, and how entries are written. docs/formats/history.md lists the fields.
+// The entries of the history and their encoding (docs/formats/history.md).
 //
 // Commits are kept as the commands that the log has, since there are so many of them.
 #pragma once
@@ -38,6 +38,10 @@ void append(std::string& entries, const Entry& entry);
 [[nodiscard]] std::string bytes_of(const services::RecentSagas::Ended& saga);
 [[nodiscard]] std::string bytes_of(const sagas::SagaId& saga, const std::string& name,
                                    const wire::AttemptShown& attempt);
+[[nodiscard]] std::string gap_bytes(std::uint64_t from_ms, bool is_lost);
+
+// Returns nothing if the entry is malformed.
+[[nodiscard]] std::optional<wire::Gap> decode_gap(const Entry& entry);
 
 // None if it is of a newer program.
 using Shown = std::variant<wire::TransactionShown, wire::SagaShown>;

@@ -12,7 +12,6 @@
 #include <fmt/format.h>
 #include <pthread.h>
 
-#include "coordinator/common/base/bytes.h"
 #include "coordinator/history/entries.h"
 #include "coordinator/history/files.h"
 #include "coordinator/history/search.h"
@@ -152,10 +151,7 @@ class Keeper::Worker {
   }
   // Its block counts as being as old as it is, so that it is found.
   void add_gap(std::uint64_t from_ms, std::uint64_t to_ms, bool is_lost) {
-    ByteWriter gap;
-    gap.u64(from_ms);
-    gap.u8(is_lost ? 1 : 0);
-    waiting_.others.add({Kind::gap, to_ms, gap.view()});
+    waiting_.others.add({Kind::gap, to_ms, gap_bytes(from_ms, is_lost)});
     waiting_.others.first_ms = std::min(waiting_.others.first_ms, from_ms);
   }
   void look_at_size() {
@@ -289,12 +285,12 @@ Keeper::~Keeper() = default;
 
 void Keeper::applied(Index entry, std::uint64_t at_ms, const machine::Command& command,
                      std::string_view bytes) {
-  const auto* const with = std::get_if<machine::DecideWith>(&command);
-  if (with != nullptr && (with->step || !with->sagas.empty())) {
+  const auto* const decide = std::get_if<machine::Decide>(&command);
+  if (decide != nullptr && (decide->step || !decide->sagas.empty())) {
     // Sagas are kept when they have ended.
-    const std::string alone = machine::encode(machine::DecideWith{with->decide, with->name, {}});
-    worker_->committed(entry, {Kind::command, at_ms, alone});
-  } else if (with != nullptr || std::holds_alternative<txn::Decide>(command)) {
+    const txn::Decide& core = *decide;
+    worker_->committed(entry, {Kind::command, at_ms, machine::encode(machine::Decide{core, decide->name})});
+  } else if (decide != nullptr) {
     worker_->committed(entry, {Kind::command, at_ms, bytes});
   } else if (std::holds_alternative<txn::Force>(command)) {
     worker_->happened(entry, {Kind::command, at_ms, bytes});

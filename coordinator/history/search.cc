@@ -4,8 +4,7 @@
 #include <limits>
 #include <utility>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/state/machine/fields.h"
+#include "coordinator/state/machine/codec.h"
 #include "coordinator/state/saga/saga_table.h"
 
 namespace vow::history {
@@ -93,9 +92,7 @@ void Merged::move_to(wire::History& history, std::size_t limit) {
 Search::Search(wire::SearchHistory about) : about_(std::move(about)) {
   if (!about_.__isset.id) return;
   xid_ = sagas::parse_saga_id(about_.id).value_or(sagas::SagaId()).xid;
-  ByteWriter bytes;
-  machine::put(bytes, *xid_);
-  xid_bytes_ = bytes.take();
+  xid_bytes_ = machine::xid_bytes(*xid_);
 }
 
 Search::Span Search::begin(Series series) {
@@ -122,13 +119,9 @@ bool Search::look_at(std::string_view entries) {
   const std::vector<Entry> all = entries_in(entries);
   for (auto entry = all.rbegin(); entry != all.rend(); ++entry) {
     if (entry->kind == Kind::gap) {
-      ByteReader in(entry->bytes);
-      wire::Gap gap;
-      gap.from_ms = static_cast<std::int64_t>(in.u64());
-      gap.to_ms = static_cast<std::int64_t>(entry->at_ms);
-      gap.lost = in.u8() == 1;
-      if (static_cast<std::uint64_t>(gap.from_ms) <= span_.until_ms && entry->at_ms >= span_.since_ms)
-        gaps_.push_back(gap);
+      const std::optional<wire::Gap> gap = decode_gap(*entry);
+      if (gap && static_cast<std::uint64_t>(gap->from_ms) <= span_.until_ms && entry->at_ms >= span_.since_ms)
+        gaps_.push_back(*gap);
       continue;
     }
     if (entry->at_ms < span_.since_ms || entry->at_ms > span_.until_ms) continue;
@@ -144,7 +137,7 @@ bool Search::look_at(std::string_view entries) {
   return true;
 }
 
-// What the bytes tell without being read, for there are many.
+// A cheap prefilter that avoids decoding each entry: strings and xids appear verbatim in the encoded bytes.
 bool Search::may_fit(const Entry& entry) const {
   const bool is_saga = entry.kind == Kind::saga || entry.kind == Kind::attempt;
   if (about_.__isset.kind && (about_.kind == wire::Kind::saga) != is_saga) return false;

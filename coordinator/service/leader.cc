@@ -113,15 +113,13 @@ void Leader::applied(const machine::Command& command, machine::Effect effect) {
   if (const auto* complete = std::get_if<sagas::Complete>(&command)) sagas_.applied(*complete);
   if (const auto* record = std::get_if<locks::Record>(&command))
     locks_.applied(*record, context_.machine.lock_effect());
-  const auto* const with = std::get_if<machine::DecideWith>(&command);
-  if (with != nullptr && effect == machine::Effect::refused) transactions_.refused(with->decide.xid);
+  const auto* const decide = std::get_if<machine::Decide>(&command);
+  if (decide == nullptr) return;
+  if (effect == machine::Effect::refused) transactions_.refused(decide->xid);
   if (effect != machine::Effect::done) return;
-  if (const auto* decide = std::get_if<txn::Decide>(&command)) transactions_.decided(*decide);
-  if (with != nullptr) {
-    transactions_.decided(with->decide);
-    if (with->step) sagas_.applied(*with->step);
-    for (const sagas::Begin& each : with->sagas) sagas_.applied(each);
-  }
+  transactions_.decided(*decide);
+  if (decide->step) sagas_.applied(*decide->step);
+  for (const sagas::Begin& each : decide->sagas) sagas_.applied(each);
 }
 
 bool Leader::pump() {

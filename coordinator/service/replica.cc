@@ -41,7 +41,7 @@ machine::Members Replica::members_in(const raft::Restored& restored) const {
   for (const storage::Entry& entry : restored.entries) {
     if (entry.kind != storage::EntryKind::command || entry.index <= restored.snapshot.index) continue;
     for (const std::string_view bytes : node::unpack(entry.payload.view())) {
-      if (!bytes.starts_with(static_cast<char>(machine::Kind::describe))) continue;
+      if (!machine::is_describe(bytes)) continue;
       const auto command = machine::decode(bytes);
       if (!command) continue;
       const auto& described = std::get<machine::Describe>(*command);

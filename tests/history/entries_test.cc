@@ -32,11 +32,11 @@ class HistoryEntries : public ::testing::Test {
 
 TEST_F(HistoryEntries, PreserveCommitsAndForcedBranches) {
   for (int i = 0; i < 100; ++i) {
-    machine::DecideWith decide;
+    machine::Decide decide;
     txn::Force force;
     vary("decide", decide);
     vary("force", force);
-    expect_view(Kind::command, 1, machine::encode(decide), services::shown(decide.decide, decide.name));
+    expect_view(Kind::command, 1, machine::encode(decide), services::shown(decide, decide.name));
     expect_view(Kind::command, 1, machine::encode(force), services::shown(force));
   }
   EXPECT_THAT(printer_.constant_fields(), ::testing::IsEmpty());

@@ -46,7 +46,7 @@ class HistoryKeeper : public ::testing::Test {
   }
   void commit(std::uint64_t entry) {
     const auto sequence = static_cast<std::uint32_t>(entry);
-    const txn::Decide decide{began_ms + entry, xid_of(sequence), {}};
+    const machine::Decide decide{{began_ms + entry, xid_of(sequence), {}}};
     keeper_->applied(Index(entry), began_ms + entry, decide, machine::encode(decide));
   }
   void roll_back(std::uint32_t sequence) {

@@ -18,7 +18,7 @@ class HistorySearch : public ::testing::Test {
     const std::uint64_t at_ms = began_ms + sequence;
     const txn::Decide decide{
         at_ms, xid_of(sequence), {{{*txn::BranchName::from("a"), txn::Nonce(1)}, resource}}};
-    append(commits_, {Kind::command, at_ms, machine::encode(machine::DecideWith{decide, name, {}})});
+    append(commits_, {Kind::command, at_ms, machine::encode(machine::Decide{decide, name, {}})});
   }
   void rolled_back(std::uint32_t sequence, const std::string& name, const std::string& why) {
     const std::uint64_t at_ms = began_ms + sequence;

@@ -10,8 +10,7 @@
 namespace vow::services {
 
 void Monitor::applied(const machine::Command& command) {
-  if (const auto* decide = std::get_if<txn::Decide>(&command)) last_hour_.committed(*decide);
-  if (const auto* with = std::get_if<machine::DecideWith>(&command)) last_hour_.committed(with->decide);
+  if (const auto* decide = std::get_if<machine::Decide>(&command)) last_hour_.committed(*decide);
 }
 
 void Monitor::tick(txn::Moment now) {

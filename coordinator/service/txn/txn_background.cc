@@ -33,11 +33,10 @@ std::vector<txn::Xid> Transactions::carry_out() {
 void Transactions::propose(txn::Decide decide) {
   const auto told = told_.extract(decide.xid);
   if (told.empty()) return leader_.propose(Payload(machine::encode(decide)));
-  machine::DecideWith with{std::move(decide), std::move(told.mapped().name), {}};
+  machine::Decide with{std::move(decide), std::move(told.mapped().name), {}};
   for (sagas::Definition& each : told.mapped().sagas)
-    with.sagas.push_back({{with.decide.xid, static_cast<std::uint32_t>(with.sagas.size())},
-                          std::move(each),
-                          with.decide.stamp_ms});
+    with.sagas.push_back(
+        {{with.xid, static_cast<std::uint32_t>(with.sagas.size())}, std::move(each), with.stamp_ms});
   with.step = std::move(told.mapped().step);
   leader_.propose(machine::Command(std::move(with)));
 }

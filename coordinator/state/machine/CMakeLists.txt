@@ -1,6 +1,8 @@
 vow_library(machine
   SOURCES
+    codec.cc
     command.cc
     machine.cc
     snapshot.cc
-  DEPENDS lock saga txn storage)
+  DEPENDS lock saga txn storage
+  LINKS vow_thrift_records)

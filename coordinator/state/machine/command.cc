@@ -1,353 +1,148 @@
 #include "coordinator/state/machine/command.h"
 
+#include <limits>
+#include <tuple>
+
 #include "coordinator/common/base/bytes.h"
-#include "coordinator/state/machine/lock_fields.h"
-#include "coordinator/state/machine/saga_fields.h"
+#include "coordinator/common/base/check.h"
+#include "coordinator/state/machine/record_fields.h"
 
 namespace vow::machine {
+
+// The extension omits the fields that decode_decide() derives from the core.
+void map_fields(auto& codec, Is<sagas::Begin> auto& v) { map_fields(codec, v.definition); }
+void map_fields(auto& codec, Is<sagas::StepDecided> auto& v) {
+  schema::TransactionalStep(codec, v.saga, v.task.step, v.task.compensates, v.output);
+}
+void map_fields(auto& codec, Is<Decide> auto& v) { schema::DecideExtension(codec, v.sagas, v.step); }
+
 namespace {
 
-ByteWriter begin(Kind kind) {
-  ByteWriter out;
-  out.u8(static_cast<std::uint8_t>(kind));
-  return out;
-}
+using schema::CommandKind;
 
-void put_decide(ByteWriter& out, const txn::Decide& decide) {
+template <class T>
+struct KindOf {
+  CommandKind kind;
+};
+
+// The commands that consist of a single Thrift struct.
+constexpr std::tuple struct_commands{
+    KindOf<txn::Finish>{CommandKind::finish},
+    KindOf<txn::Advance>{CommandKind::advance_time},
+    KindOf<txn::Force>{CommandKind::force_branch},
+    KindOf<Found>{CommandKind::bootstrap},
+    KindOf<Describe>{CommandKind::update_member},
+    KindOf<txn::SetTime>{CommandKind::reset_time},
+    KindOf<sagas::StepDone>{CommandKind::complete_step},
+    KindOf<sagas::StepUndone>{CommandKind::compensate_step},
+    KindOf<sagas::TurnBack>{CommandKind::abort_saga},
+    KindOf<sagas::Acted>{CommandKind::administer_saga},
+    KindOf<sagas::AddStep>{CommandKind::add_step},
+    KindOf<sagas::Complete>{CommandKind::close_saga},
+    KindOf<locks::OpenLease>{CommandKind::open_lease},
+    KindOf<locks::EndLease>{CommandKind::end_lease},
+    KindOf<locks::Acquire>{CommandKind::acquire_lock},
+    KindOf<locks::Release>{CommandKind::release_lock},
+    KindOf<locks::Revoke>{CommandKind::revoke_lock},
+};
+
+// The encoding of a struct without fields. Most decisions have no extension, and bypass Thrift.
+constexpr std::string_view empty_extension("\0", 1);
+
+std::string encode_core(const txn::Decide& decide, std::string_view name) {
+  VOW_CHECK(decide.branches.size() <= std::numeric_limits<std::uint16_t>::max(), "a decision has {} branches",
+            decide.branches.size());
+  ByteWriter out;
+  out.reserve(64 + name.size() + 32 * decide.branches.size());  // enough for short resource names
+  out.u8(static_cast<std::uint8_t>(CommandKind::decide));
   out.u64(decide.stamp_ms);
-  put(out, decide.xid);
-  out.u32(static_cast<std::uint32_t>(decide.branches.size()));
+  write_xid(out, decide.xid);
+  out.bytes(name);
+  out.fixed(static_cast<std::uint16_t>(decide.branches.size()));
   for (const txn::NamedBranch& branch : decide.branches) {
-    put(out, branch.preparation);
+    const std::string_view branch_name = branch.preparation.branch.view();
+    out.u8(static_cast<std::uint8_t>(branch_name.size()));
+    for (const char c : branch_name) out.u8(static_cast<std::uint8_t>(c));
+    out.u64(branch.preparation.nonce.value());
     out.bytes(branch.resource);
   }
-}
-
-std::string write(const txn::Decide& decide) {
-  ByteWriter out = begin(Kind::decide);
-  out.reserve(64 + 32 * decide.branches.size());  // enough for short names, so that it need not grow
-  put_decide(out, decide);
   return out.take();
 }
 
-std::string write(const DecideWith& decide) {
-  ByteWriter out = begin(decide.step ? Kind::decide_step : Kind::decide_with);
-  if (decide.step) {
-    put(out, decide.step->saga);
-    put_step(out, decide.step->task.step);
-    out.u8(decide.step->task.compensates ? 1 : 0);
-    out.bytes(decide.step->output);
-  }
-  put_decide(out, decide.decide);
-  out.bytes(decide.name);
-  out.u32(static_cast<std::uint32_t>(decide.sagas.size()));
-  for (const sagas::Begin& each : decide.sagas) {
-    put(out, each.definition);
-  }
-  return out.take();
-}
-
-std::string write(const sagas::StepDone& done) {
-  ByteWriter out = begin(Kind::step_done);
-  put(out, done.saga);
-  put_step(out, done.step);
-  out.bytes(done.output);
-  out.u8(done.by_transaction ? 1 : 0);
-  return out.take();
-}
-
-std::string write(const sagas::StepUndone& undone) {
-  ByteWriter out = begin(Kind::step_undone);
-  put(out, undone.saga);
-  put_step(out, undone.step);
-  out.u8(undone.was_done ? 1 : 0);
-  out.u8(undone.by_transaction ? 1 : 0);
-  return out.take();
-}
-
-std::string write(const sagas::TurnBack& turn) {
-  ByteWriter out = begin(Kind::turn_back);
-  put(out, turn.saga);
-  put(out, turn.why);
-  out.u64(turn.judged_in.value_or(Term(0)).value());
-  return out.take();
-}
-
-std::string write(const sagas::Acted& acted) {
-  ByteWriter out = begin(Kind::acted);
-  put(out, acted.saga);
-  put(out, acted.act);
-  return out.take();
-}
-
-std::string write(const sagas::AddStep& added) {
-  ByteWriter out = begin(Kind::add_step);
-  put(out, added.saga);
-  put_step(out, added.place);
-  put(out, added.step);
-  return out.take();
-}
-
-std::string write(const sagas::Complete& complete) {
-  ByteWriter out = begin(Kind::complete);
-  put(out, complete.saga);
-  return out.take();
-}
-
-std::string write(const txn::Finish& finish) {
-  ByteWriter out = begin(Kind::finish);
-  out.u64(finish.stamp_ms);
-  out.u32(static_cast<std::uint32_t>(finish.xids.size()));
-  for (const txn::Xid& xid : finish.xids) put(out, xid);
-  return out.take();
-}
-
-std::string write(const txn::Advance& advance) {
-  ByteWriter out = begin(Kind::advance);
-  out.u64(advance.stamp_ms);
-  out.u64(advance.horizon_ms);
-  return out.take();
-}
-
-std::string write(const txn::Force& force) {
-  ByteWriter out = begin(Kind::force);
-  out.u64(force.stamp_ms);
-  put(out, force.xid);
-  put(out, force.branch);
-  out.u8(force.committed ? 1 : 0);
-  out.bytes(force.who);
-  out.bytes(force.why);
-  return out.take();
-}
-
-std::string write(const Found& found) {
-  ByteWriter out = begin(Kind::found);
-  out.u32(found.cell);
-  out.u32(found.incarnation);
-  return out.take();
-}
-
-std::string write(const Describe& describe) {
-  ByteWriter out = begin(Kind::describe);
-  out.u64(describe.node.value());
-  put(out, describe.addresses);
-  return out.take();
-}
-
-std::string write(const txn::SetTime& set) {
-  ByteWriter out = begin(Kind::set_time);
-  out.u64(set.stamp_ms);
-  return out.take();
-}
-
-std::string write(const locks::OpenLease& open) {
-  ByteWriter out = begin(Kind::open_lease);
-  out.u64(open.stamp_ms);
-  out.u32(open.ttl_ms);
-  out.bytes(open.process);
-  return out.take();
-}
-
-std::string write(const locks::EndLease& end) {
-  ByteWriter out = begin(Kind::end_lease);
-  out.u64(end.lease.value());
-  out.u64(end.expired_in.value());
-  return out.take();
-}
-
-std::string write(const locks::Acquire& acquire) {
-  ByteWriter out = begin(Kind::acquire);
-  put(out, acquire);
-  return out.take();
-}
-
-std::string write(const locks::Release& release) {
-  ByteWriter out = begin(Kind::release);
-  put(out, release.request);
-  out.u8(release.by_leader ? 1 : 0);
-  return out.take();
-}
-
-std::string write(const locks::Revoke& revoke) {
-  ByteWriter out = begin(Kind::revoke);
-  out.bytes(revoke.name);
-  out.u64(revoke.token);
-  out.bytes(revoke.reason);
-  return out.take();
-}
-
-std::string write(const locks::Record& record) {
-  return std::visit([](const auto& each) { return write(each); }, record);
-}
-
-txn::Decide read_decide(ByteReader& in, bool& ok) {
-  txn::Decide decide;
+bool decode_decide(std::string_view bytes, Decide& decide) {
+  ByteReader in(bytes);
   decide.stamp_ms = in.u64();
-  decide.xid = get_xid(in);
-  decide.branches.resize(get_count(in, ok));
+  decide.xid = read_xid(in);
+  decide.name = in.bytes();
+  const std::size_t branch_count = in.fixed<std::uint16_t>();
+  if (branch_count > in.left()) return false;
+  decide.branches.resize(branch_count);
   for (txn::NamedBranch& branch : decide.branches) {
-    branch.preparation = get_preparation(in, ok);
+    std::string text(in.u8(), '\0');
+    for (char& c : text) c = static_cast<char>(in.u8());
+    const auto branch_name = txn::BranchName::from(text);
+    if (!branch_name) return false;
+    branch.preparation = {*branch_name, txn::Nonce(in.u64())};
     branch.resource = in.bytes();
   }
-  return decide;
-}
 
-// The sagas have the xid of their transaction, and are numbered from 0.
-DecideWith read_decide_with(ByteReader& in, bool& ok) {
-  DecideWith read{.decide = read_decide(in, ok), .name = std::string(in.bytes()), .sagas = {}};
-  const std::size_t count = get_count(in, ok);
-  for (std::uint32_t nth = 0; nth < count && ok; ++nth) {
-    read.sagas.push_back({{read.decide.xid, nth}, get_definition(in, ok), read.decide.stamp_ms});
+  // A truncated core leaves no bytes, which is not a valid extension.
+  const std::string_view extension = bytes.substr(bytes.size() - in.left());
+  if (extension == empty_extension) return true;
+  if (!decode_struct(extension, decide)) return false;
+  std::uint32_t index = 0;
+  for (sagas::Begin& begin : decide.sagas) {
+    begin.saga = {decide.xid, index++};
+    begin.begun_ms = decide.stamp_ms;
   }
-  return read;
+  if (decide.step) decide.step->by = decide.xid;
+  return true;
 }
 
-DecideWith read_decide_step(ByteReader& in, bool& ok) {
-  sagas::StepDecided step;
-  step.saga = get_saga_id(in);
-  step.task.step = get_step(in);
-  step.task.compensates = in.u8() == 1;
-  step.output = in.bytes();
-  DecideWith read = read_decide_with(in, ok);
-  step.by = read.decide.xid;
-  read.step = std::move(step);
-  return read;
-}
-
-Command read_step_done(ByteReader& in) {
-  const sagas::SagaId saga = get_saga_id(in);
-  const std::size_t step = get_step(in);
-  std::string output(in.bytes());
-  return sagas::StepDone{saga, step, std::move(output), in.u8() == 1};
-}
-
-Command read_step_undone(ByteReader& in) {
-  const sagas::SagaId saga = get_saga_id(in);
-  const std::size_t step = get_step(in);
-  const bool was_done = in.u8() == 1;
-  return sagas::StepUndone{saga, step, was_done, in.u8() == 1};
-}
-
-Command read_turn_back(ByteReader& in) {
-  sagas::TurnBack turn{.saga = get_saga_id(in), .why = {}, .judged_in = {}};
-  turn.why = get_reason(in);
-  if (const Term judged_in(in.u64()); judged_in != Term(0)) turn.judged_in = judged_in;
-  return turn;
-}
-
-Command read_acted(ByteReader& in, bool& ok) {
-  const sagas::SagaId saga = get_saga_id(in);
-  return sagas::Acted{saga, get_act(in, ok)};
-}
-
-Command read_add_step(ByteReader& in, bool& ok) {
-  const sagas::SagaId saga = get_saga_id(in);
-  const std::size_t place = get_step(in);
-  return sagas::AddStep{saga, place, get_step_of(in, ok)};
-}
-
-Command read_finish(ByteReader& in, bool& ok) {
-  txn::Finish finish;
-  finish.stamp_ms = in.u64();
-  finish.xids.resize(get_count(in, ok));
-  for (txn::Xid& xid : finish.xids) xid = get_xid(in);
-  return finish;
-}
-
-Command read_advance(ByteReader& in) {
-  txn::Advance advance;
-  advance.stamp_ms = in.u64();
-  advance.horizon_ms = in.u64();
-  return advance;
-}
-
-Command read_force(ByteReader& in, bool& ok) {
-  txn::Force force;
-  force.stamp_ms = in.u64();
-  force.xid = get_xid(in);
-  force.branch = get_branch(in, ok);
-  const std::uint8_t committed = in.u8();
-  ok = ok && committed <= 1;
-  force.committed = committed == 1;
-  force.who = in.bytes();
-  force.why = in.bytes();
-  return force;
-}
-
-Command read_found(ByteReader& in) {
-  Found found;
-  found.cell = in.u32();
-  found.incarnation = in.u32();
-  return found;
-}
-
-Command read_describe(ByteReader& in) {
-  Describe describe;
-  describe.node = NodeId(in.u64());
-  describe.addresses = get_addresses(in);
-  return describe;
-}
-
-std::optional<Command> read(Kind kind, ByteReader& in, bool& ok) {
-  switch (kind) {
-    case Kind::decide:
-      return read_decide(in, ok);
-    case Kind::finish:
-      return read_finish(in, ok);
-    case Kind::advance:
-      return read_advance(in);
-    case Kind::force:
-      return read_force(in, ok);
-    case Kind::found:
-      return read_found(in);
-    case Kind::describe:
-      return read_describe(in);
-    case Kind::set_time:
-      return txn::SetTime{in.u64()};
-    case Kind::decide_with:
-      return read_decide_with(in, ok);
-    case Kind::decide_step:
-      return read_decide_step(in, ok);
-    case Kind::step_done:
-      return read_step_done(in);
-    case Kind::step_undone:
-      return read_step_undone(in);
-    case Kind::turn_back:
-      return read_turn_back(in);
-    case Kind::acted:
-      return read_acted(in, ok);
-    case Kind::add_step:
-      return read_add_step(in, ok);
-    case Kind::complete:
-      return sagas::Complete{get_saga_id(in)};
-    case Kind::open_lease:
-      return locks::OpenLease{in.u64(), in.u32(), std::string(in.bytes())};
-    case Kind::end_lease:
-      return locks::EndLease{locks::LeaseId(in.u64()), Term(in.u64())};
-    case Kind::acquire:
-      return get_acquire(in, ok);
-    case Kind::release:
-      return locks::Release{get_request(in), in.u8() == 1};
-    case Kind::revoke:
-      return locks::Revoke{std::string(in.bytes()), in.u64(), std::string(in.bytes())};
+template <class T>
+std::string encode_alternative(const T& command) {
+  if constexpr (Is<T, Decide>) {
+    return encode(command);
+  } else if constexpr (Is<T, locks::Record>) {
+    return std::visit([](const auto& record) { return encode_alternative(record); }, command);
+  } else {
+    return encode_struct(command, {static_cast<char>(std::get<KindOf<T>>(struct_commands).kind)});
   }
-  return std::nullopt;
 }
 
 }  // namespace
 
 std::string encode(const Command& command) {
-  return std::visit([](const auto& each) { return write(each); }, command);
+  return std::visit([](const auto& alternative) { return encode_alternative(alternative); }, command);
 }
 
-std::string encode(const txn::Decide& decide) { return write(decide); }
+std::string encode(const txn::Decide& decide) { return encode_core(decide, {}) + empty_extension[0]; }
+
+std::string encode(const Decide& decide) {
+  std::string core = encode_core(decide, decide.name);
+  if (decide.sagas.empty() && !decide.step) return std::move(core) + empty_extension[0];
+  return encode_struct(decide, std::move(core));
+}
 
 std::optional<Command> decode(std::string_view bytes) {
-  ByteReader in(bytes);
-  bool ok = true;
-  auto command = read(static_cast<Kind>(in.u8()), in, ok);
-  if (!ok || !in.at_end()) return std::nullopt;
+  std::optional<Command> command;
+  if (bytes.empty()) return command;
+  const auto kind = static_cast<CommandKind>(bytes.front());
+  bytes.remove_prefix(1);
+  if (kind == CommandKind::decide) {
+    if (!decode_decide(bytes, std::get<Decide>(command.emplace(std::in_place_type<Decide>)))) command.reset();
+    return command;
+  }
+  const auto decode_if_kind = [&]<class T>(KindOf<T> candidate) {
+    if (candidate.kind != kind) return;
+    if (T value; decode_struct(bytes, value)) command = std::move(value);
+  };
+  std::apply([&](auto... candidates) { (decode_if_kind(candidates), ...); }, struct_commands);
   return command;
+}
+
+bool is_describe(std::string_view bytes) {
+  return bytes.starts_with(static_cast<char>(CommandKind::update_member));
 }
 
 }  // namespace vow::machine

@@ -1,8 +1,4 @@
-// What is replicated: the commands that change the state of a cell, and how they are written.
-//
-// The numbers of kinds are never reused, and a kind never changes its fields. If newer programs need other
-// fields, they get a new kind. It is written only once all members have announced that they understand it
-// (raft::Configuration::version). docs/formats/commands.md lists the fields.
+// The commands that change the replicated state, and their encoding (docs/formats/commands.md).
 #pragma once
 
 #include <cstdint>
@@ -19,39 +15,12 @@
 
 namespace vow::machine {
 
-enum class Kind : std::uint8_t {
-  decide = 1,
-  finish = 2,
-  advance = 3,
-  force = 4,
-  found = 5,
-  describe = 6,
-  set_time = 7,  // from version 2 on
-  // From version 3 on.
-  decide_with = 8,
-  step_done = 9,
-  step_undone = 10,
-  turn_back = 11,
-  acted = 12,
-  add_step = 13,
-  complete = 14,
-  decide_step = 15,
-  // From version 4 on.
-  open_lease = 16,
-  end_lease = 17,
-  acquire = 18,
-  release = 19,
-  revoke = 20,
-};
-
-// Commits a transaction that has a name, with which sagas begin, or that is a step of a saga. The name is for people, and no
-// part of the state.
-struct DecideWith {
-  txn::Decide decide;
-  std::string name;
-  std::vector<sagas::Begin> sagas;
+// Commits a transaction, which may also start sagas or be a step of one.
+struct Decide : txn::Decide {
+  std::string name{};  // for display; not part of the state
+  std::vector<sagas::Begin> sagas{};
   std::optional<sagas::StepDecided> step{};
-  bool operator==(const DecideWith&) const = default;
+  bool operator==(const Decide&) const = default;
 };
 
 // The cell's identity. A cell that begins with several members has it in its first snapshot instead.
@@ -68,13 +37,17 @@ struct Describe {
   bool operator==(const Describe&) const = default;
 };
 
-using Command = std::variant<txn::Decide, txn::Finish, txn::Advance, txn::Force, Found, Describe,
-                             txn::SetTime, DecideWith, sagas::StepDone, sagas::StepUndone, sagas::TurnBack,
-                             sagas::Acted, sagas::AddStep, sagas::Complete, locks::Record>;
+using Command = std::variant<Decide, txn::Finish, txn::Advance, txn::Force, Found, Describe, txn::SetTime,
+                             sagas::StepDone, sagas::StepUndone, sagas::TurnBack, sagas::Acted,
+                             sagas::AddStep, sagas::Complete, locks::Record>;
 
 [[nodiscard]] std::string encode(const Command& command);
+// Encodes a decision without a name, sagas or a step.
 [[nodiscard]] std::string encode(const txn::Decide& decide);
-// None if the bytes are not a command that this program knows.
+[[nodiscard]] std::string encode(const Decide& decide);
+// Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.
 [[nodiscard]] std::optional<Command> decode(std::string_view bytes);
+// Returns whether the bytes encode a Describe, without decoding them.
+[[nodiscard]] bool is_describe(std::string_view bytes);
 
 }  // namespace vow::machine

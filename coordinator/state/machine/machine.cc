@@ -1,10 +1,8 @@
 #include "coordinator/state/machine/machine.h"
 
 #include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/bytes.h"
 #include "coordinator/common/base/checksum.h"
-#include "coordinator/state/machine/lock_fields.h"
-#include "coordinator/state/machine/saga_fields.h"
+#include "coordinator/state/machine/record_fields.h"
 
 namespace vow::machine {
 namespace {
@@ -12,13 +10,12 @@ namespace {
 Effect effect_if(bool done) { return done ? Effect::done : Effect::nothing; }
 
 // A sum, since each replica may have the records in other slots.
-std::uint64_t sum_of(const auto& records) {
+std::uint64_t sum_of(const auto& records, Encoder& encoder) {
   std::uint64_t sum = 0;
   for (std::size_t slot = 0; slot < records.slots(); ++slot) {
     if (records.at(slot) == nullptr) continue;
-    ByteWriter one;
-    machine::put(one, *records.at(slot));
-    sum += checksum(one.view());
+    encoder.write(*records.at(slot));
+    sum += checksum(encoder.take());
   }
   return sum;
 }
@@ -30,21 +27,15 @@ Effect Machine::apply(storage::LogPosition at, const Command& command) {
     Machine& machine;
     storage::LogPosition at;
 
-    Effect operator()(const txn::Decide& decide) const {
-      return effect_if(machine.decisions_.decide(decide, at.term) == txn::Decisions::Taken::now);
-    }
     // A decision that is repeated begins nothing anew: the sagas may have ended since.
-    Effect operator()(const DecideWith& decide) const {
-      const bool is_first =
-          machine.decisions_.would_take(decide.decide.xid, at.term) == txn::Decisions::Taken::now;
-      if (decide.step && is_first && of_saga(*decide.step) == Effect::nothing &&
-          !VOW_INJECTED_BUG(commits_a_step_twice))
+    Effect operator()(const Decide& decide) const {
+      using Taken = txn::Decisions::Taken;
+      if (decide.step && machine.decisions_.would_take(decide.xid, at.term) == Taken::now &&
+          of_saga(*decide.step) == Effect::nothing && !VOW_INJECTED_BUG(commits_a_step_twice))
         return Effect::refused;
-      const Effect effect = (*this)(decide.decide);
-      if (effect == Effect::done) {
-        for (const sagas::Begin& each : decide.sagas) (void)machine.sagas_.apply(each, at.term);
-      }
-      return effect;
+      if (machine.decisions_.decide(decide, at.term) != Taken::now) return Effect::nothing;
+      for (const sagas::Begin& each : decide.sagas) (void)machine.sagas_.apply(each, at.term);
+      return Effect::done;
     }
     Effect of_saga(const sagas::Record& record) const {
       sagas::Sagas::Effect effect = machine.sagas_.apply(record, at.term);
@@ -90,13 +81,12 @@ Effect Machine::apply(storage::LogPosition at, const Command& command) {
 }
 
 std::uint64_t Machine::digest() const {
-  ByteWriter out;
-  for (const auto& [node, addresses] : members_) {
-    out.u64(node.value());
-    put(out, addresses);
-  }
-  out.u64(sum_of(sagas_) + sum_of(locks_.leases()) + sum_of(locks_.entries()) + locks_.counter());
-  return checksum(out.view(), decisions_.digest());
+  Encoder encoder;
+  const std::uint64_t tables =
+      sum_of(sagas_, encoder) + sum_of(locks_.leases(), encoder) + sum_of(locks_.entries(), encoder);
+  for (const auto& [node, addresses] : members_) encoder.write(Describe{node, addresses});
+  encoder.write(tables + locks_.counter());
+  return checksum(encoder.take(), decisions_.digest());
 }
 
 }  // namespace vow::machine

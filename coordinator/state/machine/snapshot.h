@@ -4,10 +4,12 @@
 // loop one pointer for each page of decisions, however many decisions there are.
 #pragma once
 
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "coordinator/state/machine/machine.h"
@@ -16,42 +18,32 @@ namespace vow::machine {
 
 class SnapshotWriter {
  public:
-  explicit SnapshotWriter(Machine::Frozen frozen);
-  // The next piece; none at the end.
+  explicit SnapshotWriter(Machine::Frozen frozen) : frozen_(std::move(frozen)) {}
+  // Returns the next chunk, or nothing after the last one.
   [[nodiscard]] std::optional<std::string> next_piece();
 
  private:
-  [[nodiscard]] std::string head() const;
-  [[nodiscard]] std::string resets() const;
-  [[nodiscard]] std::string decisions();
-  [[nodiscard]] std::string bits();
-
-  enum class Next : std::uint8_t { head, resets, decisions, bits, sagas, leases, locks, end };
   Machine::Frozen frozen_;
-  std::vector<std::uint32_t> places_;  // each resource's place in the snapshot, which has no gaps
-  Next next_ = Next::head;
-  std::size_t slot_ = 0;
+  bool header_written_ = false;
+  std::array<std::size_t, 5> next_slots_{};  // one for each table
 };
 
 class SnapshotReader {
  public:
   explicit SnapshotReader(const txn::DecisionOptions& options)
       : machine_(std::make_unique<Machine>(options)) {}
-  // False if the piece makes no sense.
-  [[nodiscard]] bool take(std::string_view piece);
-  // The rebuilt machine, once all pieces were taken.
+  // Adds the next chunk to the state. Returns false if it is malformed or inconsistent with earlier chunks.
+  [[nodiscard]] bool take(std::string_view chunk);
+  // Returns the restored machine. Call it after the last chunk.
   [[nodiscard]] std::unique_ptr<Machine> finish();
 
  private:
-  bool take_head(std::string_view piece);
-  bool take_resets(std::string_view piece);
-  bool take_decisions(std::string_view piece);
-  bool take_bits(std::string_view piece);
-  bool take_sagas(std::string_view piece);
+  bool restore_header(std::string_view bytes);
+  bool restore_decision(txn::Decision decision);
 
   std::unique_ptr<Machine> machine_;
-  bool has_head_ = false;
-  std::size_t resources_ = 0;
+  bool has_header_ = false;
+  std::vector<std::string> resources_;
 };
 
 }  // namespace vow::machine

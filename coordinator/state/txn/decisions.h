@@ -130,7 +130,6 @@ class Decisions {
   [[nodiscard]] Frozen freeze();
   // Rebuilds an empty instance: first the head, then every decision and chunk in any order, then restored().
   void restore(Head head);
-  void restore(const TimeReset& reset) { resets_.add(reset); }
   void restore(Decision decision);
   void restore(const CommittedBits::Chunk& chunk) { bits_.restore(chunk); }
   void restored();

@@ -35,6 +35,7 @@ void Decisions::restore(Head head) {
   finished_count_ = head.finished_count;
   restoring_resources_ = std::move(head.resources);
   forced_ = std::move(head.forced);
+  for (const TimeReset& reset : head.resets) resets_.add(reset);
 }
 
 void Decisions::restore(Decision decision) {

@@ -55,12 +55,11 @@ void OutcomeChecker::applying(storage::LogPosition at, std::string_view command)
   applied_ = at.index;
   const auto decoded = machine::decode(command);
   VOW_CHECK(decoded.has_value(), "entry {} holds a command that nobody wrote", to_string(at.index));
-  if (const auto* decide = std::get_if<txn::Decide>(&*decoded)) decided(at, *decide);
-  const auto* const then = std::get_if<machine::DecideWith>(&*decoded);
+  const auto* const decide = std::get_if<machine::Decide>(&*decoded);
   const bool is_refused =
-      then != nullptr && then->step && is_first(at, then->decide) && !sagas_.decides(*then->step, at.term);
+      decide != nullptr && decide->step && is_first(at, *decide) && !sagas_.decides(*decide->step, at.term);
   if (const auto by = sagas_.transaction_of(*decoded)) step_done(*decoded, *by);
-  sagas_.applying(at.term, *decoded, then != nullptr && !is_refused && decided(at, then->decide));
+  sagas_.applying(at.term, *decoded, decide != nullptr && !is_refused && decided(at, *decide));
   if (const auto* finish = std::get_if<txn::Finish>(&*decoded)) finished(*finish);
   if (const auto* advance = std::get_if<txn::Advance>(&*decoded)) {
     if (advance->horizon_ms > horizon_ms_) world_.happened(Rare::horizon_raised);

@@ -20,7 +20,7 @@ sagas::SagaId saga_of(const BranchKey& step) {
 std::size_t step_of(const BranchKey& step) { return sagas::step_named(step.preparation.branch).step; }
 
 void SagaChecker::applying(Term term, const machine::Command& command, bool begins) {
-  if (const auto* then = std::get_if<machine::DecideWith>(&command); then != nullptr && begins) {
+  if (const auto* then = std::get_if<machine::Decide>(&command); then != nullptr && begins) {
     for (const sagas::Begin& each : then->sagas) {
       world_.happened(Rare::saga_begun);
       begun_.emplace(each.saga, each.definition);

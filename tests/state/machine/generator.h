@@ -26,9 +26,10 @@ class Generator {
   Command command() {
     now_ms_ += random_.chance(0.002) ? 7'200'000 : random_.below(2'000);
     // Most other commands need a decision, a saga or a lock to act on.
-    if (random_.chance(0.15)) return make<DecideWith>();
+    if (random_.chance(0.15)) return make<Decide>();
     if (random_.chance(0.15)) return make<locks::Record>();
     if (random_.chance(0.1)) return make<sagas::Acted>();
+    if (random_.chance(0.2)) return make<sagas::StepDone>();
     return make<Command>();
   }
 
@@ -123,38 +124,28 @@ class Generator {
     ++term_;
     set.stamp_ms = now_ms_ -= random_.below(400'000);
   }
-  void adjust(DecideWith& decide) {
+  void adjust(Decide& decide) {
     std::uint32_t nth = 0;
-    for (sagas::Begin& begin : decide.sagas)
-      begin = {{decide.decide.xid, nth++}, begin.definition, decide.decide.stamp_ms};
-    if (decide.step) decide.step->by = decide.decide.xid;
+    for (sagas::Begin& begin : decide.sagas) begin = {{decide.xid, nth++}, begin.definition, decide.stamp_ms};
+    if (decide.step) decide.step->by = decide.xid;
   }
   void adjust(sagas::SagaId& id) {
     if (const auto* running = machine_ ? pick(machine_->sagas()) : nullptr) id = running->id;
   }
-  void adjust(sagas::Step& step) {
-    step.is_pivot = random_.chance(0.1);
-    for (std::size_t& index : step.after) index %= sagas::steps_max;
+  void adjust(sagas::StepDecided& step) {
+    const sagas::Saga* saga = machine_ ? machine_->sagas().find(step.saga) : nullptr;
+    if (saga != nullptr && !saga->tasks().empty()) step.task = saga->tasks().front();
   }
+  void adjust(sagas::Step& step) { step.is_pivot = random_.chance(0.1); }
   void adjust(sagas::Definition& definition) {
     for (std::size_t i = 0; i < definition.steps.size(); ++i) {
       if (i == 0) definition.steps[i].after.clear();
       for (std::size_t& index : definition.steps[i].after) index %= i;
     }
   }
-  void adjust(sagas::Task& task) { task.step %= sagas::steps_max; }
-  void adjust(sagas::StepDone& done) { done.step %= sagas::steps_max; }
-  void adjust(sagas::StepUndone& undone) { undone.step %= sagas::steps_max; }
-  void adjust(sagas::AddStep& add) { add.place %= sagas::steps_max; }
-  void adjust(sagas::Act& act) { act.step %= sagas::steps_max; }
-  void adjust(sagas::Reason& reason) {
-    if (reason.refused) *reason.refused %= sagas::steps_max;
-  }
-  void adjust(sagas::TurnBack& abort) {
-    if (abort.judged_in == Term(0)) abort.judged_in.reset();
-  }
   void adjust(locks::Request& request) { request.number += random_.below(5); }
   void adjust(locks::Revoke& revoke) {
+    revoke.reason += ": stuck";  // never empty, because an empty reason means "not revoked"
     const locks::Entry* entry = machine_ ? pick(machine_->locks().entries()) : nullptr;
     if (entry != nullptr) revoke = {entry->name, entry->token, revoke.reason};
   }

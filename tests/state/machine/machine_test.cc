@@ -1,10 +1,7 @@
 #include "coordinator/state/machine/machine.h"
 
-#include <algorithm>
-
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/bytes.h"
 #include "coordinator/common/base/random.h"
 #include "coordinator/state/machine/command.h"
 #include "coordinator/state/machine/snapshot.h"
@@ -30,12 +27,14 @@ txn::Preparation preparation_of(const char* branch, std::uint64_t nonce) {
   return {*txn::BranchName::from(branch), txn::Nonce(nonce)};
 }
 
-txn::Decide decide_of(const txn::Xid& xid) {
+txn::Decide core_of(const txn::Xid& xid) {
   return {xid.begin_ms + 5,
           xid,
           {{preparation_of("a", xid.sequence + 1), "stock-" + std::to_string(xid.sequence % 50)},
            {preparation_of("b-1", 9), "money"}}};
 }
+
+Decide decide_of(const txn::Xid& xid) { return {core_of(xid)}; }
 
 storage::LogPosition at(std::uint64_t index) { return {Index(index), Term(term)}; }
 
@@ -64,7 +63,7 @@ std::vector<Command> some_commands(Random& random, std::size_t count) {
     switch (random.below(11)) {
       case 0:
       case 1: {
-        txn::Decide decide = decide_of(xid_of(i, 1'000'000));
+        Decide decide = decide_of(xid_of(i, 1'000'000));
         decide.stamp_ms = now;
         commands.push_back(decide);
         break;
@@ -86,12 +85,12 @@ std::vector<Command> some_commands(Random& random, std::size_t count) {
         if (random.chance(0.1)) commands.push_back(txn::SetTime{now - random.below(400'000)});
         break;
       case 7: {
-        DecideWith decide{decide_of(xid_of(i, 1'000'000)), random.chance(0.5) ? "order" : "", {}};
+        Decide decide{core_of(xid_of(i, 1'000'000)), random.chance(0.5) ? "order" : "", {}};
         if (random.chance(0.5))
-          decide.step = {any_saga(), {random.below(3), random.chance(0.3)}, "7", decide.decide.xid};
-        decide.decide.stamp_ms = now;
+          decide.step = {any_saga(), {random.below(3), random.chance(0.3)}, "7", decide.xid};
+        decide.stamp_ms = now;
         for (std::uint32_t nth = 0; nth < random.below(3); ++nth)
-          decide.sagas.push_back({{decide.decide.xid, nth}, trip(), now});
+          decide.sagas.push_back({{decide.xid, nth}, trip(), now});
         commands.push_back(std::move(decide));
         break;
       }
@@ -144,12 +143,6 @@ TEST(Commands, OfANewerVersionAreRefused) {
   EXPECT_FALSE(decode(std::string("\x63\0\0\0\0", 5)).has_value());
 }
 
-TEST(Commands, ThatDeclareMoreThanTheyHoldAllocateNothing) {
-  std::string bytes = encode(txn::Finish{1, {xid_of(1)}});
-  bytes[9] = bytes[10] = bytes[11] = '\xff';  // the count
-  EXPECT_FALSE(decode(bytes).has_value());
-}
-
 TEST(Machine, CommitsOnceWhatItsTermDecides) {
   Machine machine;
   machine.apply(at(1), Found{cell, incarnation});
@@ -164,7 +157,7 @@ TEST(Machine, BeginsSagasWithTheirTransactionAndOnce) {
   Machine machine;
   machine.apply(at(1), Found{cell, incarnation});
   const txn::Xid xid = xid_of(1);
-  const DecideWith decide{decide_of(xid), "order", {{{xid, 0}, trip(), 5}, {{xid, 1}, trip(), 5}}};
+  const Decide decide{core_of(xid), "order", {{{xid, 0}, trip(), 5}, {{xid, 1}, trip(), 5}}};
   EXPECT_EQ(machine.apply({Index(2), Term(term + 1)}, decide), Effect::nothing);
   EXPECT_EQ(machine.sagas().size(), 0u) << "the transaction is not committed";
   EXPECT_EQ(machine.apply(at(3), decide), Effect::done);
@@ -179,10 +172,10 @@ TEST(Machine, CommitsATransactionThatIsAStepOnlyIfItsSagaWantsThat) {
   Machine machine;
   machine.apply(at(1), Found{cell, incarnation});
   const sagas::SagaId saga{xid_of(1), 0};
-  machine.apply(at(2), DecideWith{decide_of(saga.xid), "order", {{saga, trip(), 5}}});
+  machine.apply(at(2), Decide{core_of(saga.xid), "order", {{saga, trip(), 5}}});
   const auto decide = [&](int nth, sagas::Task task) {
     const txn::Xid xid = xid_of(nth);
-    return DecideWith{decide_of(xid), "", {}, sagas::StepDecided{saga, task, "7", xid}};
+    return Decide{core_of(xid), "", {}, sagas::StepDecided{saga, task, "7", xid}};
   };
   const sagas::Task doing{0, false};
   const sagas::Task undoing{0, true};
@@ -212,8 +205,8 @@ TEST(Machine, MovesTheDeadlinesOfSagasWhenAWrongTimeIsSetBack) {
   machine.apply(at(1), Found{cell, incarnation});
   const txn::Xid early = xid_of(1);
   const txn::Xid late = xid_of(2);
-  machine.apply(at(2), DecideWith{decide_of(early), "", {{{early, 0}, trip(), 1'000}}});
-  machine.apply(at(3), DecideWith{decide_of(late), "", {{{late, 0}, trip(), 900'000'000}}});
+  machine.apply(at(2), Decide{core_of(early), "", {{{early, 0}, trip(), 1'000}}});
+  machine.apply(at(3), Decide{core_of(late), "", {{{late, 0}, trip(), 900'000'000}}});
   const std::uint64_t timeout_ms = trip().timeout_ms;
   machine.apply({Index(4), Term(term + 1)}, txn::SetTime{5'000});
   EXPECT_EQ(machine.sagas().find({early, 0})->deadline_ms(), 1'000 + timeout_ms);
@@ -260,8 +253,7 @@ TEST(Machine, GoesOnWhileItsFrozenStateIsWritten) {
   EXPECT_EQ(reader.finish()->digest(), then);
 }
 
-// Earlier versions take a resource's number for its place in the list, and each name for another.
-TEST(Snapshots, ListTheNamesInUseWithoutGaps) {
+TEST(Snapshots, RestoreResourceNamesWithUnusedNumbersBetweenThem) {
   Machine machine;
   machine.apply(at(1), Found{cell, incarnation});
   std::vector<txn::Xid> finished;
@@ -272,18 +264,9 @@ TEST(Snapshots, ListTheNamesInUseWithoutGaps) {
   machine.apply(at(3), txn::Finish{1'000'000, finished});
   machine.apply(at(4), txn::Advance{2'000'000, 0});
   ASSERT_EQ(machine.decisions().size(), 5u);
-  const std::uint64_t digest = machine.digest();
-
-  SnapshotWriter writer(machine.freeze());
-  const std::string head = *writer.next_piece();
-  ByteReader in(head);
-  for (int bytes = 2 + 4 + 4 + 4 + 4 + 4 * 8; bytes > 0; --bytes) (void)in.u8();
-  std::vector<std::string> names(in.u32());
-  for (std::string& name : names) name = in.bytes();
-  std::sort(names.begin(), names.end());
-  EXPECT_EQ(names,
-            (std::vector<std::string>{"money", "stock-0", "stock-10", "stock-20", "stock-30", "stock-40"}));
-  EXPECT_EQ(through_snapshot(machine)->digest(), digest);
+  const auto restored = through_snapshot(machine);
+  EXPECT_EQ(restored->decisions().resources().size(), 6u);
+  EXPECT_EQ(restored->digest(), machine.digest());
 }
 
 TEST(Snapshots, ThatMakeNoSenseAreRefused) {

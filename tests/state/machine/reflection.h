@@ -71,7 +71,11 @@ VOW_REFLECT(locks::Lease, id, ttl_ms, process, used)
 VOW_REFLECT(MemberAddresses, peer, client, http)
 VOW_REFLECT(Describe, node, addresses)
 VOW_REFLECT(Found, cell, incarnation)
-VOW_REFLECT(DecideWith, decide, name, sagas, step)
+
+void reflect(auto& visit, Decide& decide) {
+  visit_fields(visit, "Decide", "core, name, sagas, step", static_cast<txn::Decide&>(decide), decide.name,
+               decide.sagas, decide.step);
+}
 
 void reflect(auto& visit, locks::Entry& entry) {
   visit_fields(visit, "locks::Entry", "acquire, place, token, revoked", static_cast<locks::Acquire&>(entry),

@@ -1,0 +1,453 @@
+// The records that a coordinator stores: replicated commands, the state in snapshots, and history entries.
+// They are encoded with Thrift's compact protocol. docs/formats/{commands,state,history}.md describe the framing.
+//
+// Encoding
+// - Fields are written in the order of their ids. A field that is neither required nor optional is omitted if it
+//   is zero, false or empty, and is read as that value if it is absent. Equal values therefore have equal bytes.
+// - i32 and i64 hold unsigned values, cast to the signed type. Times are milliseconds since the Unix epoch.
+// - A reader rejects unknown fields, unknown enum values and missing required fields. A replica that skipped part
+//   of a command would diverge from the others.
+//
+// Evolution
+// - Never reuse or renumber a field id or an enum value, and never change the type of a field.
+// - A new field is not required, and its absence means the previous behavior. New readers then accept old
+//   records, and old readers accept new records that do not use the field.
+// - A new command, field or enum value in a command or snapshot needs a new record version
+//   (raft::Options::version). Note the version in its comment. The leader must not use it before all members have
+//   announced that version (raft::Configuration::version).
+//
+// records.py turns each struct into a function that takes the fields in the order of their ids;
+// coordinator/state/machine/record_fields.h passes the members of the C++ types to those functions.
+
+/**
+ * A transaction id in 32 bytes, little-endian: cluster id (4), incarnation (4), term (4), timeout in seconds (4),
+ * begin time (8), session (4), sequence number (4).
+ */
+typedef binary Xid
+
+/** 1 to 10 characters of a-z, 0-9, _ and -. */
+typedef string BranchName
+
+/** The first byte of a command. The struct of the same name follows, except for decide. */
+enum CommandKind {
+  /** A fixed-width core, followed by a DecideExtension. */
+  decide = 1,
+  finish = 2,
+  advance_time = 3,
+  force_branch = 4,
+  bootstrap = 5,
+  update_member = 6,
+  reset_time = 7,
+  complete_step = 8,
+  compensate_step = 9,
+  abort_saga = 10,
+  administer_saga = 11,
+  add_step = 12,
+  close_saga = 13,
+  open_lease = 14,
+  end_lease = 15,
+  acquire_lock = 16,
+  release_lock = 17,
+  revoke_lock = 18,
+}
+
+/** The first byte of a snapshot chunk. Structs of the given type follow until the chunk ends. */
+enum ChunkKind {
+  /** Exactly one SnapshotHeader. */
+  header = 1,
+  /** Decision */
+  decisions = 2,
+  /** CommitBitmap */
+  commit_bitmaps = 3,
+  /** Saga */
+  sagas = 4,
+  /** Lease */
+  leases = 5,
+  /** LockRequest */
+  lock_requests = 6,
+}
+
+/** Sets the identity of the cluster. Only the first one takes effect. */
+struct Bootstrap {
+  1: i32 cluster_id,
+  2: i32 incarnation,
+}
+
+/** Sets the advertised addresses and the name of a member. An unknown address is empty. */
+struct UpdateMember {
+  1: i64 node_id,
+  2: string peer_address,
+  3: string client_address,
+  4: string http_address,
+}
+
+/** Records that all branches of these transactions have confirmed their commit. */
+struct Finish {
+  1: i64 timestamp_ms,
+  2: list<Xid> xids,
+}
+
+/** Advances the replicated time, which drops expired decisions, and raises the horizon. */
+struct AdvanceTime {
+  1: i64 timestamp_ms,
+  /** The outcomes of transactions with an earlier deadline may be forgotten. */
+  2: i64 horizon_ms,
+}
+
+/** Sets the replicated time back after a wrong clock has advanced it. */
+struct ResetTime {
+  1: i64 timestamp_ms,
+}
+
+/** Records that an operator has finished a branch manually. */
+struct ForceBranch {
+  1: i64 timestamp_ms,
+  2: required Xid xid,
+  3: required BranchName branch,
+  /** The outcome of the branch, as stated by the operator. */
+  4: bool committed,
+  5: string operator_name,
+  6: string reason,
+}
+
+struct SagaId {
+  /** The transaction that started the saga. */
+  1: required Xid xid,
+  /** The position among the sagas of that transaction, from 0. */
+  2: i32 index,
+}
+
+struct RetryPolicy {
+  1: i32 max_attempts,
+  2: i64 initial_backoff_ms,
+  3: i64 max_backoff_ms,
+}
+
+struct StepDefinition {
+  1: string name,
+  /** A step registered with the SDK, or an HTTP method and URL. */
+  2: string call,
+  /** Empty: the step has no effect to compensate. Absent: it is never compensated. */
+  3: optional string compensation,
+  /** JSON. */
+  4: string input,
+  /** The indexes of the steps that must complete first. All are lower than the index of this step. */
+  5: list<i64> dependencies,
+  /** The saga cannot abort once this step has completed. */
+  6: bool pivot,
+  7: required RetryPolicy retry_policy,
+}
+
+struct SagaDefinition {
+  1: string name,
+  /** JSON. */
+  2: string input,
+  3: list<StepDefinition> steps,
+  4: i64 timeout_ms,
+  /** The process that adds steps while the saga runs; 0 if all steps are listed here. */
+  5: i64 owner,
+}
+
+/** Identifies the saga step that a transaction executes or compensates. */
+struct TransactionalStep {
+  1: required SagaId saga,
+  2: i64 step,
+  3: bool compensation,
+  4: string output,
+}
+
+/** The extensible part of a commit decision. */
+struct DecideExtension {
+  /** The sagas that start with the commit, at its timestamp. */
+  1: list<SagaDefinition> sagas,
+  /** If present, the transaction commits only if the saga still needs this step. */
+  2: optional TransactionalStep step,
+}
+
+struct CompleteStep {
+  1: required SagaId saga,
+  2: i64 step,
+  3: string output,
+  /** The step was a transaction, and all of its branches have committed. */
+  4: bool transactional,
+}
+
+struct CompensateStep {
+  1: required SagaId saga,
+  2: i64 step,
+  /** The step was recorded as completed when its compensation started. */
+  3: bool was_completed,
+  /** The compensation was a transaction, and all of its branches have committed. */
+  4: bool transactional,
+}
+
+struct AbortReason {
+  /** The step that was refused, and therefore has no effect. */
+  1: optional i64 refused_step,
+  2: string message,
+}
+
+struct AbortSaga {
+  1: required SagaId saga,
+  2: required AbortReason reason,
+  /** Present if the leader relied on its own clock or memory. The command then applies only in this term. */
+  3: optional i64 leader_term,
+}
+
+enum AdminActionKind {
+  pause = 1,
+  resume = 2,
+  abort = 3,
+  skip = 4,
+  force = 5,
+}
+
+/** An operator's action on a saga. */
+struct AdminAction {
+  1: required AdminActionKind kind,
+  /** For skip: the step, its output, and whether its compensation is skipped. */
+  2: i64 step,
+  3: string output,
+  4: bool compensation,
+  5: string operator_name,
+  6: string reason,
+  7: i64 timestamp_ms,
+}
+
+struct AdministerSaga {
+  1: required SagaId saga,
+  2: required AdminAction action,
+}
+
+/** Appends a step to an open saga. */
+struct AddStep {
+  1: required SagaId saga,
+  /** The command has no effect unless the saga has exactly this many steps, which makes it idempotent. */
+  2: i64 index,
+  3: required StepDefinition step,
+}
+
+/** Records that the owner of a saga will add no more steps. */
+struct CloseSaga {
+  1: required SagaId saga,
+}
+
+struct OpenLease {
+  1: i64 timestamp_ms,
+  2: i32 ttl_ms,
+  /** For display. */
+  3: string process,
+}
+
+struct EndLease {
+  1: i64 lease_id,
+  /** The term in which the lease expired; the command applies only in that term. 0 if the holder closed it. */
+  2: i64 expired_term,
+}
+
+struct AcquireLock {
+  1: i64 timestamp_ms,
+  2: i64 lease_id,
+  /** Unique within the lease. */
+  3: i64 request_id,
+  4: string name,
+  5: bool shared,
+  /** If false, the request fails unless it can be granted immediately. */
+  6: bool wait,
+  /** The requests of this lease whose locks the caller holds while it waits; used to detect deadlocks. */
+  7: list<i64> held_request_ids,
+  /** The transaction that owns the lock, in place of the lease, once it is granted. */
+  8: optional Xid xid,
+  /** Both for display. */
+  9: string owner,
+  10: string note,
+}
+
+/** Releases a lock, or cancels a waiting request. */
+struct ReleaseLock {
+  1: i64 lease_id,
+  2: i64 request_id,
+  /** Only the leader may release a lock that a transaction owns. */
+  3: bool by_leader,
+}
+
+/** Revokes a lock from the holders of this fencing token. */
+struct RevokeLock {
+  1: string name,
+  2: i64 token,
+  3: string reason,
+}
+
+/** The effect of a ResetTime command. */
+struct TimeReset {
+  /** Transactions of earlier terms count as expired from time_ms on. */
+  1: i64 term,
+  2: i64 time_ms,
+  3: i64 previous_horizon_ms,
+}
+
+/** The parts of the replicated state that are not split into chunks. */
+struct SnapshotHeader {
+  1: i32 cluster_id,
+  /** The current incarnation is the last. */
+  2: list<i32> incarnations,
+  3: list<UpdateMember> members,
+  /** The time after its deadline for which a finished decision is retained. */
+  4: i64 grace_period_ms,
+  5: i64 horizon_ms,
+  6: i64 time_ms,
+  7: list<TimeReset> time_resets,
+  /** The highest Decision.finish_order so far. */
+  8: i64 finished_count,
+  /** Resource names, indexed by DecidedBranch.resource_index. Unused positions are empty. */
+  9: list<string> resources,
+  10: list<ForceBranch> forced_branches,
+  /** The highest lease id or LockRequest.position so far. */
+  11: i64 lock_counter,
+}
+
+struct DecidedBranch {
+  1: required BranchName branch,
+  /** Distinguishes repeated preparations of the branch. */
+  2: i64 nonce,
+  3: i32 resource_index,
+  4: bool forced,
+}
+
+/** A committed transaction that is still retained with its branches. */
+struct Decision {
+  1: required Xid xid,
+  2: i64 decided_ms,
+  /** Decisions are dropped in this order on every replica. 0 until all branches have confirmed. */
+  3: i64 finish_order,
+  4: list<DecidedBranch> branches,
+}
+
+/** The committed transactions, among 1,024 consecutive ones of a session, whose decisions were dropped. */
+struct CommitBitmap {
+  1: i32 incarnation,
+  2: i32 term,
+  3: i32 session,
+  /** The first sequence number divided by 1,024. */
+  4: i32 index,
+  5: i64 max_deadline_ms,
+  /** 128 bytes, least significant bit first. */
+  6: required binary bits,
+}
+
+enum SagaState {
+  running = 0,
+  compensating = 1,
+  completed = 2,
+  compensated = 3,
+  forced = 4,
+}
+
+enum StepState {
+  pending = 0,
+  completed = 1,
+  /** The step may have been running when the saga aborted. */
+  in_doubt = 2,
+  compensated = 3,
+}
+
+/** A committed transaction that executes or compensates a step, until all of its branches have confirmed. */
+struct StepTransaction {
+  1: required Xid xid,
+  2: bool compensation,
+}
+
+struct StepStatus {
+  1: StepState state,
+  2: string output,
+  /** An operator completed the step. */
+  3: bool manual,
+  4: optional StepTransaction transaction,
+}
+
+/** A running saga in a snapshot, or a finished saga in the history. */
+struct Saga {
+  1: required SagaId id,
+  2: required SagaDefinition definition,
+  3: i64 started_ms,
+  4: SagaState state,
+  /** One for each step of the definition. */
+  5: list<StepStatus> steps,
+  6: optional AbortReason abort_reason,
+  /** The most recent actions, oldest first. */
+  7: list<AdminAction> admin_actions,
+  8: bool paused,
+  /** The owner may still add steps. */
+  9: bool open,
+}
+
+/** Both bounds are inclusive. */
+struct RequestIdRange {
+  1: i64 first,
+  2: i64 last,
+}
+
+struct Lease {
+  1: i64 lease_id,
+  2: i32 ttl_ms,
+  3: string process,
+  /** Ascending. A request with one of these ids is a duplicate. */
+  4: list<RequestIdRange> used_request_ids,
+}
+
+/** A request that holds a lock or waits for it. */
+struct LockRequest {
+  1: required AcquireLock request,
+  /** Orders the queue of the lock. */
+  2: i64 position,
+  /** The fencing token; 0 while the request waits. */
+  3: i64 token,
+  /** Empty unless the lock was revoked. */
+  4: string revocation_reason,
+}
+
+enum BranchState {
+  enlisted = 0,
+  preparing = 1,
+  prepared = 2,
+  read_only = 3,
+  refused = 4,
+  finished = 5,
+}
+
+struct RolledBackBranch {
+  1: required BranchName branch,
+  2: i64 nonce,
+  3: string resource,
+  4: BranchState state,
+}
+
+/** History entry for a transaction that was rolled back. */
+struct Rollback {
+  1: required Xid xid,
+  /** A value of Reason in client.thrift. */
+  2: i32 reason,
+  3: string name,
+  4: string message,
+  5: list<RolledBackBranch> branches,
+}
+
+/** History entry for one attempt to execute or compensate a saga step. */
+struct StepAttempt {
+  1: required SagaId saga,
+  2: string saga_name,
+  3: string step_name,
+  4: bool compensation,
+  /** Each leader counts from the start. */
+  5: i64 attempt,
+  6: i64 duration_ms,
+  7: string result,
+  8: string message,
+}
+
+/** History entry for an interval in which entries may be missing. The interval ends at the time of the entry. */
+struct HistoryGap {
+  1: i64 start_ms,
+  /** The node was running, but could not write its history. */
+  2: bool lost,
+}
