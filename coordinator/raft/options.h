@@ -25,7 +25,7 @@ struct Options {
   std::size_t append_bytes_max = limits::append_bytes_max;
   std::size_t append_entries_max = limits::append_entries_max;
   // The newest record format that this program understands (docs/formats/commands.md).
-  std::uint32_t version = 4;
+  std::uint32_t version = 1;
 };
 
 // What a node finds on its disk when it starts.

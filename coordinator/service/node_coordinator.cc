@@ -101,13 +101,11 @@ void NodeCoordinator::follow_leadership() {
 bool NodeCoordinator::has_true_time(Term term) {
   constexpr std::uint64_t ahead_ms_max = 3'600'000;
   const std::uint64_t last_ms = machine().decisions().time_ms();
-  // Older versions do not report their clocks and cannot set the time.
-  const bool all_know_how = node_->raft().configuration().version >= 2;
-  if (all_know_how && !node_->knows_time()) return false;
+  if (!node_->knows_time()) return false;
   now_.wall_ms = node_->wall_ms();  // others may have told theirs since this turn began
   if (now_.wall_ms > txn::Xid::clock_ms_max) return false;
   if (last_ms <= now_.wall_ms + ahead_ms_max) return true;
-  const bool may_set = all_know_how && (node_->is_sure_of_time() || last_ms > txn::Xid::clock_ms_max);
+  const bool may_set = node_->is_sure_of_time() || last_ms > txn::Xid::clock_ms_max;
   if (!may_set) return last_ms <= txn::Xid::clock_ms_max;
   if (std::exchange(time_set_in_, term) == term) return false;
   node_->submit(Payload(machine::encode(txn::SetTime{now_.wall_ms})),
@@ -254,12 +252,6 @@ txn::Answer NodeCoordinator::vote(const txn::Vote& vote) {
 }
 
 void NodeCoordinator::commit(Commit commit, AnswerDone done) {
-  // From this version of records on, there are sagas, and names of transactions.
-  if (leading_ && node_->raft().configuration().version < 3) {
-    if (!commit.sagas.empty() || commit.step)
-      return done({txn::Verdict::overloaded, txn::Reason::members_too_old});
-    commit.name.clear();
-  }
   if (leading_ && !machine().locks().requests_of(commit.xid).empty()) done = once_confirmed(std::move(done));
   if (leading_) return leading_->transactions().commit(std::move(commit), std::move(done));
   // Only the leader hears when the branches are done.

@@ -447,7 +447,7 @@ const Explanation entries[] = {
      "too large.",
      "Correct the program; the message says what was wrong."},
     {participants, "VOW-5040", "lock unavailable", "No coordinator has taken the request for a named lock.",
-     "None that leads answered in time, a limit is reached, or not all members run a version with locks.",
+     "None that leads answered in time, or a limit is reached.",
      "The message says which. The request is withdrawn, and can be made again."},
     {participants, "VOW-5041", "lock timeout", "A named lock was not granted within the time to wait.",
      "Others hold it or asked for it earlier. The locks of a process that has died are free when its lease "

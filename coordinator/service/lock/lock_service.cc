@@ -10,7 +10,6 @@
 namespace vow::services {
 namespace {
 
-constexpr std::uint32_t version_with_locks = 4;
 constexpr std::size_t holding_max = 32;
 // Of each lock, a list shows so many holders and waiters.
 constexpr std::size_t queue_shown_max = 10;
@@ -52,10 +51,6 @@ wire::Lease lease_answer(const locks::Lease& lease, const locks::Locks& among) {
 template <class Answer, class Then>
 void NodeCoordinator::record(locks::Record record, Done<Answer> done, Then then) {
   if (!leading_) return done(Failure{not_leading()});
-  if (node_->raft().configuration().version < version_with_locks)
-    return done(refusal(
-        Problem::Code::not_ready,
-        "not all members are known to understand locks: `vow cluster versions` shows which to upgrade"));
   const bool opens = std::holds_alternative<locks::OpenLease>(record);
   const auto* const acquire = std::get_if<locks::Acquire>(&record);
   const auto count = [this, opens,

@@ -99,7 +99,7 @@ TEST_F(HistoryOfACell, SuppliesTheNamesOfCommittedTransactions) {
 }
 
 TEST_F(HistoryOfACell, OutlivesLeaders) {
-  ASSERT_EQ(say_until_all_is_well({"cluster", "versions"}).exit, Exit::ok) << "older members know no names";
+  ASSERT_EQ(say_until_all_is_well({"cluster", "versions"}).exit, Exit::ok);
   const std::string undone = rolled_back();
   const std::string done = committed();
   const auto why = AllOf(HasSubstr(undone + ": order\n"), HasSubstr("said: out of stock\n"));
