@@ -7,7 +7,6 @@ vow_library(txn
     decisions.cc
     decisions_snapshot.cc
     commit_and_rollback.cc
-    abort_tombstones.cc
     open_transactions.cc
     resolve.cc
   DEPENDS types)
