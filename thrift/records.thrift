@@ -79,6 +79,8 @@ struct UpdateMember {
   2: string peer_address,
   3: string client_address,
   4: string http_address,
+  /** For display; node.name in the member's configuration. */
+  5: string name,
 }
 
 /** Records that all branches of these transactions have confirmed their commit. */

@@ -166,6 +166,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::run(const std::atomic<bool>& stop
   auto restored = node::recover(store->log(), store->snapshots(), *replica);
   if (!restored) return restored.error().what;
 
+  own.name = config.node.name;
   own.client = to_string(config.client.advertise);
   own.http = to_string(config.http.advertise);
   coordinator =
@@ -184,6 +185,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::run(const std::atomic<bool>& stop
                                                                        .address = own.peer,
                                                                        .client_address = own.client,
                                                                        .http_address = own.http,
+                                                                       .name = own.name,
                                                                        .process = process,
                                                                        .seed = random.next(),
                                                                        .link = {},

@@ -34,6 +34,7 @@ wire::Cluster view_cluster(const services::Coordinator& coordinator) {
       member.peer = at->second.peer;
       member.client = at->second.client;
       member.http = at->second.http;
+      member.name = at->second.name;
     }
     const auto knows = [&](Index matched, bool active) {
       member.__set_matched(number(matched.value()));

@@ -8,6 +8,7 @@
 #include "coordinator/cli/config/config_keys.h"
 #include "coordinator/cli/errors/did_you_mean.h"
 #include "coordinator/common/base/strings.h"
+#include "coordinator/state/machine/members.h"
 
 namespace vow::cli {
 namespace {
@@ -134,6 +135,11 @@ Result<EffectiveConfig, std::vector<Complaint>> resolve(const std::vector<Given>
 
 std::vector<Complaint> contradictions(const server::ServeConfig& config) {
   std::vector<Complaint> found;
+  if (config.node.name.size() > machine::max_member_name_bytes) {
+    found.push_back(contradiction(fmt::format("node.name is {} bytes long", config.node.name.size()),
+                                  fmt::format("the limit is {} bytes", machine::max_member_name_bytes),
+                                  "Choose a shorter name."));
+  }
   if (config.raft.heartbeat_ticks * 2 >= config.raft.election_ticks) {
     found.push_back(contradiction(
         fmt::format("raft.heartbeat_ticks {} does not go with raft.election_ticks {}",

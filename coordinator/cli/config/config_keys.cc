@@ -28,7 +28,7 @@ constexpr std::string_view levels[] = {"info", "warning", "error"};
 const Key keys[] = {
     {"node.data", Kind::text, "", "directory for this node's data, on a disk that survives restarts",
      [](C& c) -> Target { return &c.node.data; }},
-    {"node.name", Kind::text, "", "a name for people, which the node logs beside its id",
+    {"node.name", Kind::text, "", "display name in logs and in the member list; at most 128 bytes",
      [](C& c) -> Target { return &c.node.name; }},
 
     {"client.listen", Kind::address, "127.0.0.1:7400", "address at which clients and participants connect",

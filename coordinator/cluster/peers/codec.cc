@@ -175,9 +175,10 @@ FrameWriter::FrameWriter(const FrameHeader& header) : header_(header) {
   out_.u64(header.cell.value());
   out_.u64(header.from.value());
   out_.u64(header.to.value());
-  for (const std::string& address : {header.address, header.client_address, header.http_address}) {
-    out_.bytes(address);
-  }
+  out_.bytes(header.address);
+  out_.bytes(header.client_address);
+  out_.bytes(header.http_address);
+  out_.bytes(header.name);
   checksum_ = checksum(out_.view());
   out_.u64(checksum_);
   if (header.process == 0) return;
@@ -225,6 +226,7 @@ Result<FrameReader, std::string> FrameReader::open(std::string_view frame) {
   header.address = in.bytes();
   header.client_address = in.bytes();
   header.http_address = in.bytes();
+  header.name = in.bytes();
   const std::size_t covered = frame.size() - in.left();
   const std::uint64_t expected = in.u64();
   if (!in.ok()) return Failure{fmt::format("a frame of {} bytes is too short for its header", frame.size())};

@@ -1,7 +1,7 @@
 // Encodes Raft's messages as bytes. A frame has one header, and messages from one node to one other node.
 //
-//   header    version 1 byte, cell 8, from 8, to 8, the sender's three addresses (length 4, text, each),
-//             checksum 8
+//   header    version 1 byte, cell 8, from 8, to 8, the sender's three addresses and its name
+//             (length 4, text, each), checksum 8
 //   message   length 4, kind 1, body, checksum 8     any number of them
 //
 // Numbers are little-endian. A message's checksum covers all of it and, by its seed, everything before it in
@@ -43,6 +43,7 @@ struct FrameHeader {
   // Where it can be reached by clients and over HTTP; for those who look at its cell. May be empty.
   std::string client_address = {};
   std::string http_address = {};
+  std::string name = {};  // the sender's node.name
   // Which process of the sender's node this is (identity.h). 0: an older program, which does not say.
   std::uint64_t process = 0;
   bool confirmed = false;

@@ -111,7 +111,8 @@ PeerLinks::Admission PeerLinks::heard_from(const FrameHeader& header) {
   const bool is_greeted = word == PeerIdentity::Decision::take || word == PeerIdentity::Decision::greet;
   const bool is_news = !is_greeted || !peer.outbox->is_online() || peer.says.peer != header.address;
   if (is_greeted) {
-    peer.says = {header.address, header.client_address, header.http_address};
+    peer.says = {header.address, header.client_address, header.http_address,
+                 header.name.substr(0, machine::max_member_name_bytes)};
     peer.says_process = header.process;
     if (peer.address.empty()) peer.identity.look_at(header.address);
   }
@@ -235,6 +236,7 @@ FrameHeader PeerLinks::header(NodeId to) const {
           .address = options_.address,
           .client_address = options_.client_address,
           .http_address = options_.http_address,
+          .name = options_.name,
           .process = options_.process,
           .confirmed = confirmed};
 }

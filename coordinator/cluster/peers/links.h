@@ -41,6 +41,7 @@ class PeerLinks final : public node::Transport {
     std::string address;
     std::string client_address = {};
     std::string http_address = {};
+    std::string name = {};
     // Drawn at each start. 0: this node speaks as older programs do, which have none.
     std::uint64_t process = 0;
     std::uint64_t seed = 1;

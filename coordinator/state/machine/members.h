@@ -1,6 +1,7 @@
 // Where the members of a cell can be reached.
 #pragma once
 
+#include <cstddef>
 #include <map>
 #include <string>
 
@@ -8,11 +9,14 @@
 
 namespace vow::machine {
 
+inline constexpr std::size_t max_member_name_bytes = 128;
+
 // An address that is not known is empty.
 struct MemberAddresses {
   std::string peer;
   std::string client;
   std::string http;
+  std::string name{};  // node.name in the member's configuration, for display
   bool operator==(const MemberAddresses&) const = default;
 };
 

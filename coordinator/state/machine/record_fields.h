@@ -12,7 +12,8 @@ namespace vow::machine {
 
 void map_fields(auto& codec, Is<Found> auto& v) { schema::Bootstrap(codec, v.cell, v.incarnation); }
 void map_fields(auto& codec, Is<Describe> auto& v) {
-  schema::UpdateMember(codec, v.node, v.addresses.peer, v.addresses.client, v.addresses.http);
+  schema::UpdateMember(codec, v.node, v.addresses.peer, v.addresses.client, v.addresses.http,
+                       v.addresses.name);
 }
 void map_fields(auto& codec, Is<txn::Finish> auto& v) { schema::Finish(codec, v.stamp_ms, v.xids); }
 void map_fields(auto& codec, Is<txn::Advance> auto& v) {

@@ -83,9 +83,9 @@ TEST(Cluster, IsShownAsItsLeaderSeesIt) {
       R"({"node":"18000000000000000001","leading":true,"leader":"18000000000000000001","term":1,"committed":1,)"
       R"("applied":1,"snapshot":0,"members":[)"
       R"({"node":"43","role":"learner","peer":"10.0.0.2:7401","client":"10.0.0.2:7400",)"
-      R"("http":"10.0.0.2:7480","matched":0,"active":false},)"
+      R"("http":"10.0.0.2:7480","matched":0,"active":false,"name":""},)"
       R"({"node":"18000000000000000001","role":"leader","peer":"10.0.0.1:7401","client":"10.0.0.1:7400",)"
-      R"("http":"10.0.0.1:7480","matched":1,"active":true}]})"
+      R"("http":"10.0.0.1:7480","matched":1,"active":true,"name":"vow-1"}]})"
       "\n");
 }
 
@@ -99,7 +99,7 @@ TEST(Cluster, IsShownByAFollowerWithoutWhatOnlyTheLeaderKnows) {
   EXPECT_EQ(reply.member("leader"), "44");
   EXPECT_EQ(reply.member("leading"), "false");
   EXPECT_THAT(reply.body, HasSubstr(R"("role":"learner","peer":"10.0.0.2:7401","client":"10.0.0.2:7400",)"
-                                    R"("http":"10.0.0.2:7480"})"));
+                                    R"("http":"10.0.0.2:7480","name":""})"));
   EXPECT_THAT(reply.body, HasSubstr(R"({"node":"18000000000000000001","role":"voter",)"));
 }
 

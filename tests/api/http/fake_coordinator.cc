@@ -36,7 +36,7 @@ FakeCoordinator::FakeCoordinator() {
   on_list = [](const auto&) { return std::vector<services::TransactionShown>{}; };
   on_show = [](const auto&) { return std::nullopt; };
   members_shown[LoneNode::self] = {
-      .peer = "10.0.0.1:7401", .client = "10.0.0.1:7400", .http = "10.0.0.1:7480"};
+      .peer = "10.0.0.1:7401", .client = "10.0.0.1:7400", .http = "10.0.0.1:7480", .name = "vow-1"};
   members_shown[LoneNode::learner] = {
       .peer = "10.0.0.2:7401", .client = "10.0.0.2:7400", .http = "10.0.0.2:7480"};
 }

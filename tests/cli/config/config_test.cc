@@ -132,6 +132,11 @@ TEST(Config, AMemberThatListensEverywhereSaysWhereItIsReached) {
   EXPECT_TRUE(resolve({everywhere}).ok()) << "a single node has nobody to tell";
 }
 
+TEST(Config, LimitsTheLengthOfTheNodeName) {
+  EXPECT_TRUE(resolve({{"node.name", std::string(128, 'n'), "f:1"}}).ok());
+  EXPECT_THAT(refusal_of({{"node.name", std::string(129, 'n'), "f:1"}}), HasSubstr("node.name is 129 bytes"));
+}
+
 TEST(Config, SettingsThatContradictEachOtherAreRefused) {
   EXPECT_THAT(refusal_of({{"raft.heartbeat_ticks", "5", "f:1"}}), HasSubstr("raft.election_ticks"));
   EXPECT_THAT(refusal_of({{"transactions.timeout_max", "30s", "f:1"}}), HasSubstr("timeout_default"));

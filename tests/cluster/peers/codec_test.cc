@@ -105,6 +105,7 @@ TEST(PeerCodec, SaysWhichProcessSendsAndWhetherItIsConfirmed) {
     FrameHeader said = header;
     said.process = 0x123456789abcdef0;
     said.confirmed = confirmed;
+    said.name = "node-1";
     FrameWriter writer(said);
     writer.add(message);
     const std::string frame = writer.take();

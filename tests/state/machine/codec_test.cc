@@ -56,7 +56,7 @@ TEST(RecordFormat, IsStable) {
     sum = checksum(encode(command), sum);
   }
   for (const std::string& chunk : snapshot_chunks(machine)) sum = checksum(chunk, sum);
-  EXPECT_EQ(sum, 5966172651581219584u);
+  EXPECT_EQ(sum, 2043419766236182441u);
 }
 
 TEST(RecordFormat, NewReaderAcceptsOldRecord) {

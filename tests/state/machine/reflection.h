@@ -68,7 +68,7 @@ VOW_REFLECT(locks::Revoke, name, token, reason)
 VOW_REFLECT(locks::UsedNumbers::Range, first, last)
 VOW_REFLECT(locks::UsedNumbers, ranges)
 VOW_REFLECT(locks::Lease, id, ttl_ms, process, used)
-VOW_REFLECT(MemberAddresses, peer, client, http)
+VOW_REFLECT(MemberAddresses, peer, client, http, name)
 VOW_REFLECT(Describe, node, addresses)
 VOW_REFLECT(Found, cell, incarnation)
 
