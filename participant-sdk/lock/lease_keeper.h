@@ -20,7 +20,7 @@
 #include <thread>
 #include <vector>
 
-#include "participant-sdk/client/coordinator_session.h"
+#include "participant-sdk/session/coordinator_session.h"
 #include "participant-sdk/support/thread_pool.h"
 
 #include "vow/client.h"

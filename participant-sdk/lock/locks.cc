@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/client/client_impl.h"
+#include "participant-sdk/core/client_core.h"
 #include "participant-sdk/support/errors.h"
 #include "participant-sdk/transaction/transaction.h"
 

@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "participant-sdk/transaction/call_path.h"
+#include "participant-sdk/propagation/call_path.h"
 
 #include "vow/branch.h"
 #include "vow/call.h"

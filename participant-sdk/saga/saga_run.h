@@ -6,7 +6,7 @@
 #include <map>
 #include <string>
 
-#include "participant-sdk/client/client_impl.h"
+#include "participant-sdk/core/client_core.h"
 
 #include "vow/saga.h"
 

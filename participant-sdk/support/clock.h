@@ -7,7 +7,7 @@
 #include <mutex>
 #include <stop_token>
 
-#include "participant-sdk/client/test_hooks.h"
+#include "participant-sdk/support/test_hooks.h"
 
 namespace vow::sdk {
 

@@ -5,7 +5,7 @@
 #include <mutex>
 #include <set>
 
-#include "participant-sdk/client/test_hooks.h"
+#include "participant-sdk/support/test_hooks.h"
 #include "participant-sdk/testing/faults.h"
 #include "participant-sdk/testing/timers.h"
 #include "participant-sdk/testing/virtual_clock.h"

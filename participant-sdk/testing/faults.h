@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "participant-sdk/client/test_hooks.h"
+#include "participant-sdk/support/test_hooks.h"
 
 #include "vow/testing.h"
 

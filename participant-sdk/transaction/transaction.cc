@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/types/xid.h"
-#include "participant-sdk/client/client_impl.h"
+#include "participant-sdk/core/client_core.h"
 #include "participant-sdk/support/errors.h"
 
 namespace vow::sdk {

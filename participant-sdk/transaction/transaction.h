@@ -10,7 +10,7 @@
 //
 // What holds:
 //   - A prepared branch is rolled back only when the coordinator says that its transaction is.
-//   - Each branch that was prepared is known to the core by its name until it has ended (client_impl.h).
+//   - Each branch that was prepared is known to the core by its name until it has ended (client_core.h).
 #pragma once
 
 #include <atomic>
@@ -29,12 +29,12 @@
 #include <tuple>
 #include <vector>
 
-#include "participant-sdk/client/coordinator_session.h"
+#include "participant-sdk/branch/shared_branches.h"
+#include "participant-sdk/deadlock/wait_tracker.h"
+#include "participant-sdk/propagation/call_path.h"
 #include "participant-sdk/propagation/context.h"
-#include "participant-sdk/propagation/shared_branches.h"
-#include "participant-sdk/transaction/call_path.h"
+#include "participant-sdk/session/coordinator_session.h"
 #include "participant-sdk/transaction/completion_callbacks.h"
-#include "participant-sdk/transaction/wait_tracker.h"
 
 #include "vow/branch.h"
 #include "vow/call.h"

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "coordinator/cli/inspect/participant_database.h"
+#include "participant-sdk/databases/sqlite/adapter/check.h"
 #include "participant-sdk/databases/sqlite/branch_table.h"
-#include "participant-sdk/databases/sqlite/check.h"
 #include "participant-sdk/databases/sqlite/xa/guard_triggers.h"
 #include "participant-sdk/databases/sqlite/xa/phase_two.h"
 

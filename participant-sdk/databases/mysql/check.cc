@@ -5,9 +5,9 @@
 #include <cstdlib>
 #include <utility>
 
+#include "participant-sdk/databases/doctor/schema_check.h"
 #include "participant-sdk/databases/mysql/branch_table.h"
 #include "participant-sdk/databases/sql/values.h"
-#include "participant-sdk/tcc/schema_check.h"
 
 #include "vow/error.h"
 

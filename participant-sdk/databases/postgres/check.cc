@@ -4,11 +4,11 @@
 #include <string>
 #include <utility>
 
+#include "participant-sdk/databases/doctor/schema_check.h"
 #include "participant-sdk/databases/postgres/branch_table.h"
 #include "participant-sdk/databases/postgres/errors.h"
 #include "participant-sdk/databases/postgres/session.h"
 #include "participant-sdk/databases/sql/values.h"
-#include "participant-sdk/tcc/schema_check.h"
 
 namespace vow::postgres {
 

@@ -5,8 +5,8 @@
 #include <new>
 #include <set>
 
+#include "participant-sdk/databases/sqlite/adapter/check.h"
 #include "participant-sdk/databases/sqlite/authorizer.h"
-#include "participant-sdk/databases/sqlite/check.h"
 #include "participant-sdk/databases/sqlite/errors.h"
 
 namespace vow::sqlite {

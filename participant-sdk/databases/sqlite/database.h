@@ -25,7 +25,7 @@
 #include "participant-sdk/databases/sqlite/api.h"
 #include "participant-sdk/databases/sqlite/connection_queue.h"
 #include "participant-sdk/databases/sqlite/tables.h"
-#include "participant-sdk/databases/sqlite/xa/write_set.h"
+#include "participant-sdk/databases/sqlite/write_set.h"
 #include "participant-sdk/support/scope_exit.h"
 
 #include "vow/sqlite/options.h"

@@ -1,16 +1,16 @@
 vow_test(sdk_names
-  SOURCES ../propagation/context_test.cc ../support/doctor_test.cc xid_generator_test.cc ../transaction/branch_names_test.cc
+  SOURCES ../propagation/context_test.cc ../databases/doctor/doctor_test.cc ../session/xid_generator_test.cc ../branch/branch_names_test.cc
   DEPENDS sdk
   LABELS asan)
 
 vow_test(sdk_client
-  SOURCES ../transaction/completion_callbacks_test.cc ../transaction/begin_test.cc client_test.cc ../transaction/deadlock_reporter_test.cc recent_branches_test.cc newer_coordinator_test.cc ../support/parallel_test.cc ../propagation/serve_test.cc ../propagation/shared_branches_test.cc
+  SOURCES ../transaction/completion_callbacks_test.cc ../transaction/begin_test.cc client_test.cc ../deadlock/deadlock_reporter_test.cc ../branch/recent_branches_test.cc ../branch/newer_coordinator_test.cc ../support/parallel_test.cc ../propagation/serve_test.cc ../branch/shared_branches_test.cc
   DEPENDS sdk in_process_cluster
   LABELS asan tsan
   SHARDS 3)
 
 vow_test(sdk_outage
-  SOURCES outage_test.cc
+  SOURCES ../session/outage_test.cc
   DEPENDS sdk in_process_cluster
   LABELS slow
   SHARDS 2)

@@ -18,7 +18,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "participant-sdk/client/test_hooks.h"
+#include "participant-sdk/support/test_hooks.h"
 #include "tests/sdk/matrix/places.h"
 
 namespace vow::sdk {

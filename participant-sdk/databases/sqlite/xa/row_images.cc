@@ -4,7 +4,7 @@
 #include <set>
 #include <stdexcept>
 
-#include "participant-sdk/databases/sqlite/xa/encoding.h"
+#include "participant-sdk/databases/sqlite/encoding.h"
 #include "participant-sdk/databases/sqlite/xa/foreign_keys.h"
 
 namespace vow::sqlite {

@@ -18,7 +18,7 @@
 
 #include "participant-sdk/databases/sqlite/api.h"
 #include "participant-sdk/databases/sqlite/tables.h"
-#include "participant-sdk/databases/sqlite/xa/write_set.h"
+#include "participant-sdk/databases/sqlite/write_set.h"
 
 namespace vow::sqlite {
 

@@ -15,8 +15,8 @@
 #include <string>
 
 #include "participant-sdk/databases/sqlite/database.h"
+#include "participant-sdk/databases/sqlite/write_set.h"
 #include "participant-sdk/databases/sqlite/write_transaction.h"
-#include "participant-sdk/databases/sqlite/xa/write_set.h"
 
 #include "vow/branch.h"
 

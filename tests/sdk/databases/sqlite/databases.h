@@ -8,8 +8,8 @@
 #include <gtest/gtest.h>
 
 #include "coordinator/common/types/xid.h"
-#include "participant-sdk/databases/sqlite/barrier_store.h"
-#include "participant-sdk/databases/sqlite/xa/encoding.h"
+#include "participant-sdk/databases/sqlite/adapter/barrier_store.h"
+#include "participant-sdk/databases/sqlite/encoding.h"
 #include "participant-sdk/databases/sqlite/xa/phase_two.h"
 #include "participant-sdk/databases/sqlite/xa/xa_branch.h"
 #include "tests/support/temporary_directory.h"

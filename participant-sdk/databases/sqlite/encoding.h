@@ -1,0 +1,53 @@
+// How rows are encoded: in the payload of a prepared branch, and as keys of sets.
+//
+//   number   8 bytes, least significant first
+//   string   its length as a number, its bytes
+//   value    one byte, SQLite's number for the type (1 integer, 2 real, 3 text, 4 blob, 5 null); then a
+//            number, the bits of the real as a number, a string, or nothing
+//   row      how many values as a number, the values
+//
+// Other versions of the SDK read this format, so each change of it needs a new payload version (xa/row_images.h).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "participant-sdk/databases/sqlite/api.h"
+
+namespace vow::sqlite {
+
+class encoder {
+ public:
+  void number(std::uint64_t is);
+  void string(std::string_view is);
+  void add(const value& is);
+  void add(const row& is);
+  [[nodiscard]] std::string take() { return std::move(text_); }
+
+ private:
+  std::string text_;
+};
+
+[[nodiscard]] std::string encoded(const row& is);
+
+// Throws std::runtime_error if the text was not written by an encoder.
+class decoder {
+ public:
+  explicit decoder(std::string_view text) : text_(text) {}
+
+  std::uint64_t number();
+  std::string string() { return std::string(raw(number())); }
+  value one();
+  row whole_row();
+  [[nodiscard]] bool at_end() const { return text_.empty(); }
+
+ private:
+  std::string_view raw(std::uint64_t size);
+  std::string_view text_;
+};
+
+[[nodiscard]] row decoded_row(std::string_view text);
+
+}  // namespace vow::sqlite

@@ -1,0 +1,194 @@
+// The link to a cell: finds the leader, keeps a session with it, and fetches the commands for this process.
+//
+//               a member answers           it leads, a session is open
+//   looking ─────────────────────▶ asking ────────────────────────────▶ up
+//    ▲  ▲                             │ another leads: it is asked next   │
+//    │  └─────────────────────────────┘ nobody does: a while later        │
+//    └────────────────────────────────────────────────────────────────────┘
+//                   broken, deposed, or the session has ended
+//
+// The link's own thread does all this, and polls while a connection is up. Other threads make their calls
+// through that connection, and wait if there is none. Each connection has one session. A connection that was
+// given up is never used again.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "coordinator/common/base/random.h"
+#include "coordinator/common/rpc/channel.h"
+#include "coordinator/common/rpc/client.h"
+#include "participant-sdk/session/xid_generator.h"
+#include "participant-sdk/support/blocking_call.h"
+#include "participant-sdk/support/clock.h"
+
+#include "vow/log.h"
+
+namespace vow::sdk {
+
+// Must not be destroyed on the reactor's thread, since callbacks that run there may hold a plain pointer.
+struct Connection {
+  Connection(rpc::Reactor& reactor, const rpc::ChannelOptions& options, std::string at, Probe* probe)
+      : address(std::move(at)),
+        gate(probe == nullptr ? nullptr : probe->before(channel)),
+        channel(reactor, options) {}
+  ~Connection() {
+    if (gate) gate->close();
+  }
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+  [[nodiscard]] rpc::Client client() {
+    return rpc::Client(gate ? *gate : static_cast<rpc::Caller&>(channel));
+  }
+  [[nodiscard]] std::int64_t session() const {
+    return static_cast<std::int64_t>(minter->session().number.value());
+  }
+
+  const std::string address;
+  std::optional<Minter> minter;      // once the session is open
+  const std::unique_ptr<Gate> gate;  // of a probe; else null
+  rpc::Channel channel;              // last: its destructor ends all calls while the rest still exists
+};
+
+class Link {
+ public:
+  struct Options {
+    std::vector<std::string> coordinators;  // "host:port"
+    std::string process;
+    std::chrono::milliseconds call_timeout{2'000};
+    std::chrono::milliseconds poll_wait{20'000};
+    std::uint64_t seed = 1;
+    Probe* probe = nullptr;
+  };
+  using Log = std::function<void(log_level level, const std::string& message)>;
+  // Called on the link's thread; must not block. Returns whether any of the commands was new here.
+  using OnCommands = std::function<bool(std::vector<wire::Command> commands)>;
+
+  // Called on the link's thread whenever a connection comes up; must not block. The connection may lead to
+  // another coordinator than before.
+  using OnConnected = std::function<void()>;
+
+  Link(Options options, Log log, OnConnected on_connected, OnCommands on_commands);
+  ~Link();
+  Link(const Link&) = delete;
+  Link& operator=(const Link&) = delete;
+
+  // Ends the link's thread, and all waits for a connection.
+  void stop();
+  // Likewise, and waits until its thread has ended: then it passes on no commands any more.
+  void finish();
+  // Under this number the coordinator knows whether this process is still there, whichever session it has.
+  [[nodiscard]] std::int64_t owner() const { return static_cast<std::int64_t>(options_.seed >> 1 | 1); }
+  // The clock has jumped.
+  void time_jumped();
+
+  // The resources that this process serves from now on, and its steps of sagas. A new session tells them to the coordinator.
+  void serve(std::vector<std::string> resources, std::vector<std::string> steps);
+
+  // The connection that is up; waits for one. Null: there was none in time, or `stop` or the link was
+  // stopped.
+  [[nodiscard]] std::shared_ptr<Connection> connection(Instant until, const std::stop_token& stop);
+  // Whether a connection is up. Waits for one until there has been none for a second: finding another leader takes less.
+  [[nodiscard]] bool is_up_soon(const std::stop_token& stop);
+  // Call it when `connection` has failed. Looks for the leader anew, unless another connection is up already.
+  // `leader`: the address that was named as the leader's.
+  void doubt(const std::shared_ptr<Connection>& connection, const std::string& leader = {});
+  // Why there is no connection now, for people.
+  [[nodiscard]] std::string problem() const;
+
+  // Makes the call, on one connection after another, until there is an answer other than "ask the leader",
+  // "pending" or "unknown". None: there was no such answer by `until`, or it was stopped.
+  using Call =
+      std::function<void(Connection& connection, rpc::CallTimeout timeout, rpc::Done<wire::Answer> done)>;
+  // If it is stopped it asks once more, so that the caller mostly knows what became of its work.
+  [[nodiscard]] std::optional<wire::Answer> ask(const Call& call, Instant until, const std::stop_token& stop);
+  // For those on whose answer nothing depends.
+  [[nodiscard]] std::optional<wire::Answer> ask_unless_stopped(const Call& call, Instant until,
+                                                               const std::stop_token& stop);
+
+  // For calls that may be repeated, and whose refusals are problems. Runs `call(client, done)`, on one connection after
+  // another, until a leader has answered or refused. At `until` or `stop`, it returns what went wrong last.
+  template <class Answer>
+  [[nodiscard]] rpc::CallResult<Answer> ask_leader(const auto& call, Instant until,
+                                                   const std::stop_token& stop) {
+    while (const auto connection = this->connection(until, stop)) {
+      Awaited<Answer> awaited;
+      call(connection->client(), awaited.done());
+      auto* const result = awaited.wait(stop);
+      if (result == nullptr) break;
+      if (result->ok() || !wait_to_ask_again(connection, result->error(), until, stop))
+        return std::move(*result);
+    }
+    return Failure{rpc::CallError{rpc::CallFailure{rpc::CallFailure::Kind::unanswered, problem()}}};
+  }
+
+  // Calls `send` with the connection that is up, if there is one, and on the link's thread with each later one while the
+  // result lives. It must not block, and must own what it uses: its last call may still run when the result is gone.
+  using Send = std::function<void(Connection& connection)>;
+  [[nodiscard]] std::shared_ptr<Send> on_each_connection(Send send);
+
+  // Reports what was done with a command. It is sent soon, together with others. If it is lost, the command
+  // comes again.
+  void report(wire::Report report);
+
+ private:
+  struct Polling;
+  // Under load, reports and commands gather for this long before they are sent or fetched: a call costs more
+  // than its content.
+  static constexpr std::chrono::milliseconds gathering{3};
+
+  // False: the refusal is final, or there is no time left.
+  [[nodiscard]] bool wait_to_ask_again(const std::shared_ptr<Connection>& connection,
+                                       const rpc::CallError& after, Instant until,
+                                       const std::stop_token& stop);
+  void run();
+  [[nodiscard]] std::shared_ptr<Connection> find_leader();
+  [[nodiscard]] std::shared_ptr<Connection> open_at(const std::string& address, std::string& leads);
+  // Polls until the connection is given up, or the resources that this process serves have changed.
+  void poll(const std::shared_ptr<Connection>& connection);
+  // Sends reports while it waits. None: the connection is given up, or its session is no longer right.
+  [[nodiscard]] std::optional<rpc::CallResult<wire::Polled>> wait_for(
+      Polling& polling, const std::shared_ptr<Connection>& connection);
+  void publish(const std::shared_ptr<Connection>& connection);
+  // Does nothing while other reports are on their way.
+  void send_reports(Connection& connection);
+  void send_all_reports(Connection& connection);
+  void wait(std::chrono::milliseconds time);
+
+  const Options options_;
+  const Log log_;
+  const OnConnected on_connected_;
+  const OnCommands on_commands_;
+  const Clock clock_;
+  rpc::Reactor reactor_;
+
+  mutable std::mutex mutex_;  // guards what follows
+  std::condition_variable_any changed_;
+  bool stopping_ = false;
+  std::shared_ptr<Connection> connection_;
+  Instant down_since_;  // if there is none
+  std::vector<std::string> serves_;
+  std::vector<std::string> steps_;
+  bool reopen_ = false;  // what is served has changed since the session was opened
+  std::string hint_;     // who is said to lead
+  std::string problem_ = "no coordinator has answered yet";
+  std::vector<std::weak_ptr<Send>> sends_;
+  std::vector<wire::Report> reports_;
+  bool reporting_ = false;     // a report is on its way
+  Instant report_again_ = {};  // the next report is not sent earlier
+
+  Random random_;       // only the link's thread uses it
+  std::string silent_;  // likewise: the member that did not answer when its session was given up
+  std::thread thread_;
+};
+
+}  // namespace vow::sdk
