@@ -13,15 +13,10 @@
 // that work is missing.
 #pragma once
 
-#include <chrono>
-#include <condition_variable>
-#include <cstdint>
 #include <map>
-#include <memory>
-#include <mutex>
-#include <string>
-#include <utility>
-#include <vector>
+
+#include "participant-sdk/session/coordinator_session.h"
+#include "participant-sdk/support/runtime.h"
 
 #include "vow/branch.h"
 
@@ -31,14 +26,14 @@ struct SharedBranch {
   std::string resource;
   preparation as;
   std::uint64_t enlistment = 0;  // drawn anew each time the branch is made
-  std::chrono::steady_clock::time_point deadline;
+  Instant deadline;
   std::unique_ptr<vow::branch> work;
 };
 
 // Thread-safe.
 class SharedBranches {
  public:
-  using Instant = std::chrono::steady_clock::time_point;
+  SharedBranches(Runtime& runtime, Link& link) : runtime_(runtime), link_(link) {}
 
   enum class Found : std::uint8_t { taken, none, in_use };
   struct Taken {
@@ -47,27 +42,29 @@ class SharedBranches {
   };
   // Waits until nobody else has the branch. None: there is no such branch, and its place is kept for put() or
   // drop().
-  [[nodiscard]] Taken take(const std::string& xid, const std::string& branch, Instant until);
-  // As take(), but keeps no place if there is no such branch.
-  [[nodiscard]] Taken take_existing(const std::string& xid, const std::string& branch, Instant until);
+  [[nodiscard]] Taken take(const std::string& xid, const std::string& branch, Instant until,
+                           bool keep_place = true);
+  // As take(), but waits for the call timeout, and keeps no place if there is no such branch.
+  [[nodiscard]] Taken take_existing(const std::string& xid, const std::string& branch);
   void put(std::unique_ptr<SharedBranch> branch);
   // Gives up the place of the branch.
   void drop(const std::string& xid, const std::string& branch);
-
-  // The branches that nobody has taken now.
-  struct Waiting {
-    std::string xid;
-    std::string branch;
-    Instant deadline;
-  };
-  [[nodiscard]] std::vector<Waiting> waiting() const;
   // Takes all branches of one resource that nobody has taken.
   [[nodiscard]] std::vector<std::unique_ptr<SharedBranch>> take_all(const std::string& resource);
+  // Rolls back the branch if it exists. Throws if it remains in use.
+  void rollback(const std::string& xid, const std::string& branch);
+  // Periodically rolls back branches whose transactions have expired or were rolled back. Returns on shutdown.
+  void run_cleanup();
 
  private:
   using Key = std::pair<std::string, std::string>;
-  [[nodiscard]] Taken take(const Key& key, Instant until, bool keep_place);
+  // Returns the branches that are not taken, with their deadlines.
+  [[nodiscard]] std::vector<std::pair<Key, Instant>> waiting() const;
+  void query_outcomes();
+  void discard(const Key& key, const char* reason);
 
+  Runtime& runtime_;
+  Link& link_;
   mutable std::mutex mutex_;  // guards what follows
   std::condition_variable changed_;
   std::map<Key, std::unique_ptr<SharedBranch>> branches_;  // null: somebody has it

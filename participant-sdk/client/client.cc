@@ -4,13 +4,9 @@
 
 #include "coordinator/common/base/endpoint.h"
 #include "coordinator/common/types/xid.h"
-#include "participant-sdk/core/client_core.h"
+#include "participant-sdk/lock/locks.h"
 #include "participant-sdk/support/errors.h"
-#include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/transaction/transaction.h"
-
-#include "vow/resource.h"
-#include "vow/tx.h"
 
 namespace vow {
 
@@ -25,6 +21,10 @@ void tx::after_rollback(std::function<void()> work) { transaction_->afterwards(f
 
 std::string tx::then(std::string saga, std::string input) {
   return transaction_->then(std::move(saga), std::move(input));
+}
+
+std::uint64_t tx::lock(std::string_view name, const lock_options& options) {
+  return transaction_->take_lock(name, options);
 }
 
 vow::call tx::call() {
@@ -48,7 +48,8 @@ client_options client_options::from_env() {
   return options;
 }
 
-client::client(client_options options) : core_(std::make_shared<sdk::client_core>(std::move(options))) {}
+client::client(client_options options)
+    : core_(std::make_shared<sdk::client_core>(std::move(options), sdk::run_saga_step)) {}
 client::~client() {
   // A forked child has none of the client's threads to wait for. So it leaves the client as it is.
   if (core_->is_of_this_process()) {
@@ -60,64 +61,8 @@ client::~client() {
 }
 
 vow::outcome client::wait(const std::string& xid, std::chrono::milliseconds timeout, std::stop_token stop) {
-  return core_->wait(xid, core_->clock().now() + timeout, stop);
+  return core_->outcomes().wait(xid, core_->clock().now() + timeout, stop);
 }
-
-namespace {
-
-// Its xid is known to a coordinator, unless none has answered for a while: much work needs none.
-std::shared_ptr<sdk::transaction> begin_attempt(sdk::client_core& core, std::string_view name,
-                                                const run_options& options, bool needs_coordinator) {
-  core.check_process();
-  if (options.stop.stop_requested()) throw sdk::stopped(name);
-  if (needs_coordinator || core.link().is_up_soon(options.stop))
-    return std::make_shared<sdk::transaction>(core, std::string(name), options);
-  return std::make_shared<sdk::transaction>(core, std::string(name), options,
-                                            sdk::transaction::WithoutCoordinator());
-}
-
-// Whether the work that ended so is certainly not committed, and may succeed in another transaction.
-bool may_run_again(const sdk::client_core& core, const std::exception_ptr& why) {
-  try {
-    std::rethrow_exception(why);
-  } catch (const error& said) {
-    if (!said.retryable() || said.outcome() != outcome::rolled_back) return false;
-    core.log(log_level::info, said.what());
-    return true;
-  } catch (...) {
-    return false;
-  }
-}
-
-// One attempt. True: committed. False: another attempt may succeed.
-bool attempt(sdk::client_core& core, std::string_view name, const run_options& options,
-             const std::function<void(tx&)>& body, bool is_last,
-             const std::shared_ptr<sdk::EarlierAttempts>& attempts, bool needs_coordinator = false) {
-  const auto transaction = begin_attempt(core, name, options, needs_coordinator);
-  transaction->continues(attempts);
-  try {
-    tx in(transaction);
-    try {
-      body(in);
-      if (!transaction->has_missed_coordinator()) transaction->commit();
-    } catch (...) {
-      if (!transaction->has_missed_coordinator()) throw;
-    }
-    if (transaction->has_missed_coordinator()) throw sdk::NeedsCoordinator();
-    return true;
-  } catch (const sdk::NeedsCoordinator&) {
-    transaction->rollback();
-    return attempt(core, name, options, body, is_last, attempts, true);
-  } catch (...) {
-    const std::exception_ptr why = transaction->undo(std::current_exception());
-    // Who gives way has done nothing wrong, and its turn comes: that does not count, unless there is to be one attempt.
-    const bool has_another = !is_last || (!attempts->gave_way_to.empty() && options.retry.attempts > 1);
-    if (!has_another || !may_run_again(core, why)) std::rethrow_exception(why);
-  }
-  return false;
-}
-
-}  // namespace
 
 // The thread that drops it must not wait for databases, so a task, as its only owner, destroys it.
 tx client::begin(std::string_view name, const run_options& options) {
@@ -131,6 +76,14 @@ tx client::begin(std::string_view name, const run_options& options) {
 
 namespace {
 
+std::optional<lock> acquire(const std::shared_ptr<sdk::client_core>& core, std::string_view name,
+                            const lock_options& options, bool queue) {
+  auto held = sdk::acquire_lock(*core, core->link(), core->leases(), name, options, queue);
+  if (!held) return std::nullopt;
+  held->owner = core;
+  return lock(std::move(held));
+}
+
 void commit_or_undo(sdk::transaction& of) {
   try {
     of.commit();
@@ -141,28 +94,22 @@ void commit_or_undo(sdk::transaction& of) {
 
 }  // namespace
 
+vow::lock client::lock(std::string_view name, const lock_options& options) {
+  return *acquire(core_, name, options, true);
+}
+
+std::optional<vow::lock> client::try_lock(std::string_view name, const lock_options& options) {
+  return acquire(core_, name, options, false);
+}
+
 void client::commit(tx& of) { commit_or_undo(of.inside()); }
 
 void client::rollback(tx& of) { of.inside().rollback(); }
 
-namespace {
-
-// Null: it threw nothing.
-std::exception_ptr problem_of(const std::function<void()>& work) {
-  try {
-    work();
-    return nullptr;
-  } catch (...) {
-    return std::current_exception();
-  }
-}
-
-}  // namespace
-
 void client::commit_async(tx of, std::function<void(std::exception_ptr problem)> done) {
   core_->check_process();
   core_->tasks().post([of = std::move(of), done = std::move(done)] {
-    done(problem_of([&] { commit_or_undo(of.inside()); }));
+    done(sdk::exception_of([&] { commit_or_undo(of.inside()); }));
   });
 }
 
@@ -173,7 +120,7 @@ void client::run_async(std::string name, std::function<void(tx&)> body,
   if (core_->runs().has_finished()) return done(std::make_exception_ptr(sdk::stopped(name)));
   core_->runs().post(
       [this, name = std::move(name), body = std::move(body), done = std::move(done),
-       options = std::move(options)] { done(problem_of([&] { run_erased(name, options, body); })); });
+       options = std::move(options)] { done(sdk::exception_of([&] { run_erased(name, options, body); })); });
 }
 
 reply client::serve_erased(std::string_view name, const headers& request,
@@ -207,24 +154,6 @@ reply client::serve_erased(std::string_view name, const headers& request,
 void client::run_erased(std::string_view name, const run_options& options,
                         const std::function<void(tx&)>& body) {
   sdk::run_until_committed(*core_, name, options, body);
-}
-
-void sdk::run_until_committed(client_core& core, std::string_view name, const run_options& options,
-                              const std::function<void(tx&)>& body) {
-  std::uint32_t failures = 0;
-  const auto attempts = std::make_shared<sdk::EarlierAttempts>();
-  for (std::uint32_t nth = 1;; ++nth) {
-    const std::size_t lost_before = attempts->lost.size();
-    if (attempt(core, name, options, body, nth >= options.retry.attempts, attempts)) return;
-    if (attempts->lost.size() > lost_before)
-      continue;  // it waits in the database instead, where it comes in turn
-    if (!attempts->gave_way_to.empty()) {
-      core.follow(std::exchange(attempts->gave_way_to, {}), options.stop);
-      --nth;
-      continue;
-    }
-    core.pause(core.backoff(options.retry, ++failures), options.stop);
-  }
 }
 
 }  // namespace vow

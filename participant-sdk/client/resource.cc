@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "participant-sdk/core/client_core.h"
 #include "participant-sdk/support/errors.h"
 #include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/transaction/transaction.h"
@@ -43,13 +42,13 @@ resource::resource(client& of, std::string name, std::unique_ptr<database> in)
     throw sdk::bad_options("a resource's name has 1 to 64 characters, not " + std::to_string(name_.size()),
                            "choose a short one, such as \"orders-db\"");
   }
-  core_->add(*this);
+  core_->add({name_, *database_, *actions_, has_actions_});
 }
 resource::resource(client& of, const std::string& name)
     : resource(of, name, std::make_unique<no_database>(name)) {}
 // The child of a fork() must not close the connections of its parent.
 resource::~resource() {
-  core_->remove(*this);
+  core_->remove(name_);
   if (!core_->is_of_this_process()) (void)new std::shared_ptr<database>(std::move(database_));
 }
 
@@ -120,7 +119,7 @@ void resource::add_step(sdk::Runs runs, std::string name, raw_step work, raw_ste
                        .attempt = std::move(work),
                        .confirm = {},
                        .cancel = std::move(undo)});
-  core_->add_step(*this, called);
+  core_->resources().add_step(name_, called);
 }
 
 void resource::saga_step_of(std::string name, raw_step work, raw_step undo) {

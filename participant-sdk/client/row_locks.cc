@@ -3,6 +3,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "participant-sdk/support/errors.h"
 #include "participant-sdk/tcc/actions.h"
 #include "participant-sdk/transaction/transaction.h"
@@ -77,62 +79,32 @@ void resource::advance(row_scope in, const std::string& table, const row_key& ke
   rely_on(in, {kind::advance, table, key, version});
 }
 
-namespace sdk {
+std::string database::make_fence_table() { return "vow_fence"; }
 
-bool transaction::ask(resource& on, const row_request& about) {
-  if (failed_) std::rethrow_exception(failed_);
+void resource::fence(tx& in, const vow::lock& held) {
+  if (held.is_held()) return fence(in, held.name(), held.token());
+  const lock_lost why =
+      sdk::lock_is_lost(in.inside().xid(), held.name(), "its lease has ended, or it was released or revoked");
+  in.inside().has_failed(std::make_exception_ptr(why));
+  throw why;
+}
+
+void resource::fence(tx& in, const std::string& lock_name, std::uint64_t token) {
   try {
-    if (about.key.empty()) throw row_without_key(xid_, about.table);
-    return ask(enlist(on), on.name(), about);
+    row_request about{
+        .is = row_request::kind::fence, .table = {}, .key = {{"name", lock_name}}, .version = token};
+    {
+      const std::lock_guard guard(fence_mutex_);
+      if (fence_table_.empty()) fence_table_ = database_->make_fence_table();
+      about.table = fence_table_;
+    }
+    if (!ask(in, about))
+      throw sdk::lock_is_lost(in.inside().xid(), lock_name,
+                              fmt::format("{} has seen a later token than {}", name_, token));
   } catch (...) {
-    failed_ = std::current_exception();
+    in.inside().has_failed(std::current_exception());
     throw;
   }
 }
 
-bool transaction::ask(branch& in, const std::string& resource, const row_request& about) {
-  try {
-    const WatchedWork::Asking asking(*work_, about);
-    return in.ask(about);
-  } catch (const sql::failure& why) {
-    if (!in.is_transient(why)) throw row_refused(xid_, row_named(about), resource, why.what());
-    throw row_held(xid_, row_named(about), resource, why.what());
-  }
-}
-
-void transaction::has_lost(const std::string& resource, const row_request& about) {
-  // If it was locked before the work began, nobody else has changed it since: then the version comes from outside.
-  const auto lock = about.is == kind::expect ? kind::keep : kind::lock;
-  const bool may_succeed =
-      !attempts_ || attempts_->lost.insert({resource, about.table, about.key, lock}).second;
-  const conflict why =
-      row_changed.retryable_if(may_succeed)(xid_, row_named(about), resource, about.version.text());
-  failed_ = std::make_exception_ptr(why);
-  throw why;
-}
-
-void transaction::lock_lost(branch& in, const std::string& resource) {
-  if (!attempts_) return;
-  for (const LostRow& one : attempts_->lost) {
-    if (one.resource == resource && !attempts_->in_steps.contains({resource, one.table, one.key}))
-      (void)ask(in, resource, {.is = one.lock, .table = one.table, .key = one.key});
-  }
-}
-
-void transaction::before_prepare(std::function<void()> work) {
-  if (state_ != State::working) throw is_over(xid_, name_);
-  before_prepare_.push_back(std::move(work));
-}
-
-void transaction::work_before_prepare() {
-  if (failed_) std::rethrow_exception(failed_);
-  for (std::size_t i = 0; i < before_prepare_.size(); ++i) {
-    const auto next = std::move(before_prepare_[i]);  // it may add others
-    next();
-  }
-  before_prepare_.clear();
-  if (failed_) std::rethrow_exception(failed_);
-}
-
-}  // namespace sdk
 }  // namespace vow

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "participant-sdk/core/client_core.h"
 #include "participant-sdk/support/errors.h"
 #include "participant-sdk/transaction/transaction.h"
 

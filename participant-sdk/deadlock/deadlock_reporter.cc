@@ -71,7 +71,7 @@ void DeadlockWatch::run() {
       // The last call says that nobody waits any more.
       is_answered = (waits.empty() && before.empty()) || tell(waits);
     } catch (const std::system_error& why) {
-      log_(fmt::format("deadlocks cannot be searched for now: {}", why.what()));
+      runtime_.log(log_level::info, fmt::format("deadlocks cannot be searched for now: {}", why.what()));
       const std::lock_guard lock(mutex_);
       answers_.clear();
     }
@@ -155,10 +155,11 @@ DeadlockWatch::LastAnswer DeadlockWatch::ask(const std::string& resource, Sessio
   for (const AskedSession& each : sessions) numbers.push_back(each.number);
   Instant again;
   try {
-    with_database_(resource, [&](database& in) { found = in.waiting(numbers, watch_after); });
+    if (const auto pin = resources_.pin(resource)) found = pin->db.waiting(numbers, watch_after);
   } catch (const std::exception& why) {
     again = std::chrono::steady_clock::now() + watch_after_a_failure;
-    log_(fmt::format("{} cannot be searched for deadlocks now: {}", resource, why.what()));
+    runtime_.log(log_level::info,
+                 fmt::format("{} cannot be searched for deadlocks now: {}", resource, why.what()));
   }
   std::erase_if(sessions,
                 [&](const auto& each) { return std::ranges::find(found, each.number) == found.end(); });
@@ -184,7 +185,8 @@ bool DeadlockWatch::tell(const Waits& all) {
   }
   const auto found = connection->client().find_deadlocks(request, find_timeout);
   if (!found) {
-    log_(fmt::format("deadlocks across databases cannot be searched for now: {}", found.error().text()));
+    runtime_.log(log_level::info, fmt::format("deadlocks across databases cannot be searched for now: {}",
+                                              found.error().text()));
     return false;
   }
   for (const wire::Victim& victim : found->victims) {
@@ -193,10 +195,11 @@ bool DeadlockWatch::tell(const Waits& all) {
       tasks_.post([this, work = wait.work, to = victim.gives_way_to, resource = where.second] {
         try {
           work->give_way(to, resource, [&](const WatchedWork::Session& which) {
-            with_database_(resource, [&](database& in) { in.interrupt(which.number); });
+            if (const auto pin = resources_.pin(resource)) pin->db.interrupt(which.number);
           });
         } catch (const std::exception& why) {
-          log_(fmt::format("{} could not be interrupted in {}: {}", work->xid(), resource, why.what()));
+          runtime_.log(log_level::info, fmt::format("{} could not be interrupted in {}: {}", work->xid(),
+                                                    resource, why.what()));
         }
       });
     }

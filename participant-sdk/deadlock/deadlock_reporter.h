@@ -11,7 +11,6 @@
 
 #include <chrono>
 #include <condition_variable>
-#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -22,23 +21,16 @@
 #include <utility>
 #include <vector>
 
+#include "participant-sdk/branch/resource_registry.h"
 #include "participant-sdk/deadlock/wait_tracker.h"
 #include "participant-sdk/session/coordinator_session.h"
-#include "participant-sdk/support/thread_pool.h"
-
-#include "vow/database.h"
 
 namespace vow::sdk {
 
 class DeadlockWatch {
  public:
-  using Log = std::function<void(const std::string& what)>;
-  // Calls `use` with a resource's database, unless this process does not serve it any more.
-  using WithDatabase =
-      std::function<void(const std::string& resource, const std::function<void(database&)>& use)>;
-
-  DeadlockWatch(Link& link, WithDatabase with_database, Log log)
-      : link_(link), with_database_(std::move(with_database)), log_(std::move(log)) {}
+  DeadlockWatch(Runtime& runtime, Link& link, ResourceRegistry& resources)
+      : runtime_(runtime), link_(link), resources_(resources) {}
   ~DeadlockWatch() { stop(); }
   DeadlockWatch(const DeadlockWatch&) = delete;
   DeadlockWatch& operator=(const DeadlockWatch&) = delete;
@@ -79,9 +71,9 @@ class DeadlockWatch {
   // False: the coordinator cannot tell.
   [[nodiscard]] bool tell(const Waits& all);
 
+  Runtime& runtime_;
   Link& link_;
-  const WithDatabase with_database_;
-  const Log log_;
+  ResourceRegistry& resources_;
   std::mutex mutex_;  // guards what follows
   std::condition_variable changed_;
   bool stopping_ = false;

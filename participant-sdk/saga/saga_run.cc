@@ -1,71 +1,91 @@
-#include "participant-sdk/saga/saga_run.h"
-
+// Sagas that a function of this process drives. The coordinator stores them and calls the services.
 #include <algorithm>
 #include <cctype>
 #include <exception>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "participant-sdk/support/blocking_call.h"
 #include "participant-sdk/support/errors.h"
 #include "participant-sdk/transaction/transaction.h"
 
+#include "vow/saga.h"
 #include "vow/tx.h"
 
 namespace vow::sdk {
 namespace {
 
 constexpr std::chrono::milliseconds ask_again{50};
+// How long one question may wait for an answer. It is asked again afterwards.
+constexpr std::chrono::milliseconds saga_wait{10'000};
 // After the deadline the saga has turned back. Until then the coordinator should have said so.
 constexpr std::chrono::milliseconds patience{30'000};
 
-bool is_refused(const wire::Problem& problem) {
-  return problem.code == wire::ProblemCode::invalid || problem.code == wire::ProblemCode::not_found;
-}
-
-// Another connection may do better.
-bool is_of_connection(const wire::Problem* problem) {
-  return problem == nullptr || problem->code == wire::ProblemCode::ask_leader ||
-         problem->code == wire::ProblemCode::not_ready;
+std::optional<Link::Retry> retry_saga_request(const rpc::CallResult<wire::SagaStands>& result) {
+  using Code = wire::ProblemCode;
+  if (result.ok()) return std::nullopt;
+  const wire::Problem* const why = result.error().problem();
+  if (why == nullptr) return Link::Retry{true, {}, ask_again};
+  if (why->code == Code::invalid || why->code == Code::not_found || why->code == Code::unknown)
+    return std::nullopt;
+  return Link::Retry{why->code == Code::ask_leader || why->code == Code::not_ready, why->leader, ask_again};
 }
 
 // What a saga is said to be that has ended where nobody remembers how.
 constexpr const char* not_known = "not known";
 
-}  // namespace
-
-wire::SagaStands ask_about_saga(client_core& core, const std::string& id, const SagaQuestion& question,
-                                Instant until, const std::stop_token& stop) {
-  while (true) {
+// Sends `question(connection, timeout, done)` until the leader responds. Throws outcome_unknown at `until`, and misuse if
+// the request is rejected.
+wire::SagaStands ask_about_saga(client_core& core, const std::string& id, const auto& question, Instant until,
+                                const std::stop_token& stop) {
+  core.check_process();
+  const auto send = [&](Connection& connection, rpc::Done<wire::SagaStands> done) {
+    if (core.clock().now() >= until) return false;
+    question(connection, core.options().call_timeout + saga_wait, std::move(done));
+    return true;
+  };
+  const auto result = core.link().call_leader<wire::SagaStands>(send, retry_saga_request, until, stop);
+  if (!result || retry_saga_request(*result)) {
     core.check_process();
-    const auto connection = core.link().connection(until, stop);
-    if (!connection || core.clock().now() >= until) throw saga_in_doubt(id, core.link().problem());
-    Awaited<wire::SagaStands> awaited;
-    question(*connection, core.options().call_timeout + saga_wait, awaited.done());
-    const auto* const answer = awaited.wait(stop);
-    if (answer == nullptr) throw saga_in_doubt(id, "a stop was requested");
-    if (answer->ok()) return **answer;
-    const wire::Problem* const problem = answer->error().problem();
-    if (problem != nullptr && is_refused(*problem)) throw saga_refused(id, problem->why);
-    if (problem != nullptr && problem->code == wire::ProblemCode::unknown) {
-      wire::SagaStands stands;
-      stands.state = not_known;
-      return stands;
-    }
-    core.log(log_level::debug, fmt::format("{}: {}", connection->address, answer->error().text()));
-    if (is_of_connection(problem))
-      core.link().doubt(connection, problem == nullptr ? std::string() : problem->leader);
-    core.pause(ask_again, stop);
+    throw saga_in_doubt(id, stop.stop_requested() ? "a stop was requested" : core.link().problem());
   }
+  if (result->ok()) return **result;
+  const wire::Problem& problem = *result->error().problem();
+  if (problem.code != wire::ProblemCode::unknown) throw saga_refused(id, problem.why);
+  wire::SagaStands stands;
+  stands.state = not_known;
+  return stands;
 }
 
-SagaRun::SagaRun(client_core& core, std::string name, std::string id, const saga_options& options)
-    : core_(core),
-      name_(std::move(name)),
-      id_(std::move(id)),
-      options_(options),
-      deadline_(core.clock().now() + options.timeout + patience) {}
+}  // namespace
+
+class SagaRun {
+ public:
+  // `id`: of a saga that has begun, with this process as its owner.
+  SagaRun(client_core& core, std::string name, std::string id, const saga_options& options)
+      : core_(core), name_(std::move(name)), id_(std::move(id)), options_(options) {}
+
+  std::string step(const std::string& name, const saga_call& by, std::string input);
+  // The function has returned. Throws if the saga has turned back.
+  void complete();
+  // The function has thrown. If no coordinator answers, one is told later, as long as this process lives.
+  void undo(const std::string& why);
+
+  [[nodiscard]] const std::string& id() const { return id_; }
+
+ private:
+  void check_goes_on(const wire::SagaStands& stands);
+
+  client_core& core_;
+  const std::string name_;
+  const std::string id_;
+  const saga_options options_;
+  const Instant deadline_ = core_.clock().now() + options_.timeout + patience;
+  std::int32_t steps_ = 0;
+  std::map<std::string, int> names_;  // how often each was used
+  bool is_complete_ = false;          // with its pivot
+};
 
 void SagaRun::check_goes_on(const wire::SagaStands& stands) {
   if (stands.state == "running" || stands.state == "done") return;
@@ -93,8 +113,7 @@ std::string SagaRun::step(const std::string& name, const saga_call& by, std::str
   if (!input.empty()) asked.__set_input(std::move(input));
   asked.pivot = by.pivot;
   asked.wait_ms = static_cast<std::int32_t>(saga_wait.count());
-  const auto question = [&](Connection& connection, rpc::CallTimeout timeout,
-                            const rpc::Done<wire::SagaStands>& done) {
+  const auto question = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     connection.client().add_step(asked, timeout, done);
   };
   while (true) {
@@ -110,8 +129,7 @@ std::string SagaRun::step(const std::string& name, const saga_call& by, std::str
 void SagaRun::complete() {
   wire::EndSaga asked;
   asked.saga = id_;
-  const auto question = [&](Connection& connection, rpc::CallTimeout timeout,
-                            const rpc::Done<wire::SagaStands>& done) {
+  const auto question = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     connection.client().end_saga(asked, timeout, done);
   };
   while (true) {
@@ -127,8 +145,7 @@ void SagaRun::undo(const std::string& why) {
   asked.saga = id_;
   asked.__set_undo(why.substr(0, 500));
   const auto is_told = [&core = core_, id = id_, asked] {
-    const auto question = [&](Connection& connection, rpc::CallTimeout,
-                              const rpc::Done<wire::SagaStands>& done) {
+    const auto question = [&](Connection& connection, rpc::CallTimeout, const auto& done) {
       connection.client().end_saga(asked, core.options().call_timeout, done);
     };
     try {
@@ -207,8 +224,7 @@ saga_end client::wait_for_saga(const std::string& id, std::chrono::milliseconds 
     asked.saga = id;
     asked.wait_ms =
         static_cast<std::int32_t>(std::clamp(left, std::chrono::milliseconds(0), sdk::saga_wait).count());
-    const auto question = [&](sdk::Connection& connection, rpc::CallTimeout within,
-                              const rpc::Done<wire::SagaStands>& done) {
+    const auto question = [&](sdk::Connection& connection, rpc::CallTimeout within, const auto& done) {
       connection.client().await_saga(asked, within, done);
     };
     const std::string state =

@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 
 constexpr std::uint16_t port_default = 7400;
 constexpr BackoffOptions discovery_backoff{.first_ms = 50, .cap_ms = 1'000};
-constexpr auto ask_again = 20ms;
+constexpr auto poll_wait = 20'000ms;
 constexpr auto goodbye_timeout = 200ms;
 constexpr std::int32_t commands_of_a_poll_max = 1'000;
 
@@ -46,22 +46,22 @@ std::string impossible(const wire::SessionOpened& opened) {
       opened.session, opened.term, opened.clock_ms, opened.timeout_s_max);
 }
 
-bool may_change(wire::Verdict::type verdict) {
-  return verdict == wire::Verdict::ask_leader || verdict == wire::Verdict::pending ||
-         verdict == wire::Verdict::unknown;
+std::optional<Link::Retry> retry_after_verdict(const rpc::CallResult<wire::Answer>& result) {
+  if (!result.ok()) return Link::Retry{.reconnect = true};
+  if (result->verdict == wire::Verdict::ask_leader) return Link::Retry{true, result->leader};
+  if (result->verdict == wire::Verdict::pending || result->verdict == wire::Verdict::unknown)
+    return Link::Retry{};
+  return std::nullopt;
 }
 
 }  // namespace
 
-Link::Link(Options options, Log log, OnConnected on_connected, OnCommands on_commands)
-    : options_(std::move(options)),
-      log_(std::move(log)),
-      on_connected_(std::move(on_connected)),
+Link::Link(Runtime& runtime, OnCommands on_commands)
+    : runtime_(runtime),
       on_commands_(std::move(on_commands)),
-      clock_(options_.probe),
       reactor_("vow-sdk-io"),
       down_since_(clock_.now()),
-      random_(options_.seed),
+      random_(seed_),
       thread_([this] { run(); }) {
   pthread_setname_np(thread_.native_handle(), "vow-sdk-link");
 }
@@ -139,42 +139,24 @@ std::optional<wire::Answer> Link::ask(const Call& call, Instant until, const std
 
 std::optional<wire::Answer> Link::ask_unless_stopped(const Call& call, Instant until,
                                                      const std::stop_token& stop) {
-  while (true) {
-    const auto connection = this->connection(until, stop);
-    if (!connection) return std::nullopt;
+  const auto send = [&](Connection& connection, rpc::Done<wire::Answer> done) {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - clock_.now());
-    if (left <= 0ms) return std::nullopt;
-    Awaited<wire::Answer> awaited;
-    call(*connection, std::min(left, options_.call_timeout), awaited.done());
-    const auto* result = awaited.wait(stop);
-    if (result == nullptr) return std::nullopt;
-    if (result->ok() && !may_change((*result)->verdict)) return **result;
-    if (!result->ok()) {
-      log_(log_level::debug, fmt::format("{}: {}", connection->address, result->error().text()));
-      doubt(connection);
-    } else if ((*result)->verdict == wire::Verdict::ask_leader) {
-      doubt(connection, (*result)->leader);
-    }
-    // A decision that is on its way, or a leader that is not known yet, takes a moment.
-    std::unique_lock lock(mutex_);
-    clock_.wait(changed_, lock, stop, std::min(until, clock_.now() + ask_again), [&] { return stopping_; });
-    if (stopping_ || stop.stop_requested()) return std::nullopt;
-  }
+    if (left > 0ms) call(connection, std::min(left, options_.call_timeout), std::move(done));
+    return left > 0ms;
+  };
+  const auto result = call_leader<wire::Answer>(send, retry_after_verdict, until, stop);
+  if (!result || retry_after_verdict(*result)) return std::nullopt;
+  return **result;
 }
 
-bool Link::wait_to_ask_again(const std::shared_ptr<Connection>& connection, const rpc::CallError& after,
-                             Instant until, const std::stop_token& stop) {
-  if (const wire::Problem* const why = after.problem(); why == nullptr) {
-    if (after.failure()->kind == rpc::CallFailure::Kind::refused) return false;
-    doubt(connection);
-  } else if (why->code == wire::ProblemCode::ask_leader) {
-    doubt(connection, why->leader);
-  } else if (why->code != wire::ProblemCode::not_ready && why->code != wire::ProblemCode::unknown) {
-    return false;
+std::optional<Link::Retry> Link::retry_after(const rpc::CallError& error) {
+  if (const wire::Problem* const why = error.problem()) {
+    if (why->code == wire::ProblemCode::ask_leader) return Retry{true, why->leader};
+    if (why->code == wire::ProblemCode::not_ready || why->code == wire::ProblemCode::unknown) return Retry{};
+  } else if (error.failure()->kind != rpc::CallFailure::Kind::refused) {
+    return Retry{.reconnect = true};
   }
-  std::unique_lock lock(mutex_);
-  clock_.wait(changed_, lock, stop, std::min(until, clock_.now() + ask_again), [&] { return stopping_; });
-  return !stop.stop_requested() && clock_.now() < until;
+  return std::nullopt;
 }
 
 std::shared_ptr<Link::Send> Link::on_each_connection(Send send) {
@@ -201,9 +183,9 @@ void Link::run() {
 }
 
 void Link::publish(const std::shared_ptr<Connection>& connection) {
-  log_(log_level::info, fmt::format("session {} with the coordinator at {} (term {})",
-                                    txn::nth_of(connection->minter->session().number), connection->address,
-                                    connection->minter->session().term.value()));
+  runtime_.log(log_level::info, fmt::format("session {} with the coordinator at {} (term {})",
+                                            txn::nth_of(connection->minter->session().number),
+                                            connection->address, connection->minter->session().term.value()));
   std::vector<std::weak_ptr<Send>> sends;
   {
     const std::lock_guard lock(mutex_);
@@ -214,7 +196,7 @@ void Link::publish(const std::shared_ptr<Connection>& connection) {
   for (const auto& each : sends) {
     if (const auto send = each.lock()) (*send)(*connection);
   }
-  on_connected_();
+  runtime_.on_connected();
 }
 
 // Null: stopped.
@@ -241,13 +223,13 @@ std::shared_ptr<Connection> Link::find_leader() {
               candidates.begin() + static_cast<std::ptrdiff_t>(i + 1);
       if (is_new) candidates.insert(candidates.begin() + static_cast<std::ptrdiff_t>(i + 1), leads);
     }
-    wait(std::chrono::milliseconds(backoff_ms(discovery_backoff, round, random_)));
+    wait_until(clock_.now() + std::chrono::milliseconds(backoff_ms(discovery_backoff, round, random_)));
   }
 }
 
 std::shared_ptr<Connection> Link::open_at(const std::string& address, std::string& leads) {
   auto connection =
-      std::make_shared<Connection>(reactor_, channel_to(address, random_.next()), address, options_.probe);
+      std::make_shared<Connection>(reactor_, channel_to(address, random_.next()), address, runtime_.probe());
   wire::OpenSession request;
   request.process = options_.process;
   request.__set_owner(owner());
@@ -275,7 +257,7 @@ std::shared_ptr<Connection> Link::open_at(const std::string& address, std::strin
                                       : is_late ? std::string("it answered too late to be believed")
                                                 : impossible(*opened));
   const std::lock_guard lock(mutex_);
-  if (problem_ != why) log_(log_level::debug, why);
+  if (problem_ != why) runtime_.log(log_level::debug, why);
   problem_ = why;
   return nullptr;
 }
@@ -290,10 +272,10 @@ void Link::poll(const std::shared_ptr<Connection>& connection) {
   wire::Poll request;
   request.session = connection->session();
   request.commands_max = commands_of_a_poll_max;
-  request.wait_ms = static_cast<std::int32_t>(options_.poll_wait.count());
+  request.wait_ms = static_cast<std::int32_t>(poll_wait.count());
   while (true) {
     send_reports(*connection);  // before the coordinator asks for it
-    connection->client().poll(request, options_.poll_wait + options_.call_timeout,
+    connection->client().poll(request, poll_wait + options_.call_timeout,
                               [this, polling](rpc::CallResult<wire::Polled> answer) {
                                 {
                                   const std::lock_guard lock(mutex_);
@@ -306,7 +288,7 @@ void Link::poll(const std::shared_ptr<Connection>& connection) {
     if (!*answer) {
       const wire::Problem* problem = answer->error().problem();
       const std::string why = fmt::format("{}: {}", connection->address, answer->error().text());
-      log_(log_level::warning, why);
+      runtime_.log(log_level::warning, why);
       const std::lock_guard lock(mutex_);
       problem_ = why;
       hint_ = problem != nullptr && !problem->leader.empty() ? problem->leader : connection->address;
@@ -315,7 +297,8 @@ void Link::poll(const std::shared_ptr<Connection>& connection) {
     connection->minter->clock(static_cast<std::uint64_t>((*answer)->clock_ms), clock_.now());
     // A process that ends its branches itself is sent commands for what it is about to report. If it polls a
     // little later, the coordinator need not send them any more.
-    if (!(*answer)->commands.empty() && !on_commands_(std::move((*answer)->commands))) wait(gathering);
+    if (!(*answer)->commands.empty() && !on_commands_(std::move((*answer)->commands)))
+      wait_until(clock_.now() + gathering);
   }
   send_all_reports(*connection);  // nobody else could
   // The session is given up, or no longer right. So the leader need not wait until it expires.
@@ -348,9 +331,9 @@ std::optional<rpc::CallResult<wire::Polled>> Link::wait_for(Polling& polling,
   return std::exchange(polling.answer, std::nullopt);
 }
 
-void Link::wait(std::chrono::milliseconds time) {
+void Link::wait_until(Instant until, const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
-  clock_.wait(changed_, lock, {}, clock_.now() + time, [&] { return stopping_; });
+  clock_.wait(changed_, lock, stop, until, [&] { return stopping_; });
 }
 
 }  // namespace vow::sdk

@@ -28,12 +28,12 @@
 #include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
 #include "participant-sdk/session/xid_generator.h"
-#include "participant-sdk/support/blocking_call.h"
-#include "participant-sdk/support/clock.h"
-
-#include "vow/log.h"
+#include "participant-sdk/support/runtime.h"
 
 namespace vow::sdk {
+
+// The maximum number of outcomes in one query.
+inline constexpr std::size_t questions_max = 1'000;
 
 // Must not be destroyed on the reactor's thread, since callbacks that run there may hold a plain pointer.
 struct Connection {
@@ -61,23 +61,10 @@ struct Connection {
 
 class Link {
  public:
-  struct Options {
-    std::vector<std::string> coordinators;  // "host:port"
-    std::string process;
-    std::chrono::milliseconds call_timeout{2'000};
-    std::chrono::milliseconds poll_wait{20'000};
-    std::uint64_t seed = 1;
-    Probe* probe = nullptr;
-  };
-  using Log = std::function<void(log_level level, const std::string& message)>;
   // Called on the link's thread; must not block. Returns whether any of the commands was new here.
   using OnCommands = std::function<bool(std::vector<wire::Command> commands)>;
 
-  // Called on the link's thread whenever a connection comes up; must not block. The connection may lead to
-  // another coordinator than before.
-  using OnConnected = std::function<void()>;
-
-  Link(Options options, Log log, OnConnected on_connected, OnCommands on_commands);
+  Link(Runtime& runtime, OnCommands on_commands);
   ~Link();
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;
@@ -87,7 +74,7 @@ class Link {
   // Likewise, and waits until its thread has ended: then it passes on no commands any more.
   void finish();
   // Under this number the coordinator knows whether this process is still there, whichever session it has.
-  [[nodiscard]] std::int64_t owner() const { return static_cast<std::int64_t>(options_.seed >> 1 | 1); }
+  [[nodiscard]] std::int64_t owner() const { return static_cast<std::int64_t>(seed_ >> 1 | 1); }
   // The clock has jumped.
   void time_jumped();
 
@@ -115,20 +102,45 @@ class Link {
   [[nodiscard]] std::optional<wire::Answer> ask_unless_stopped(const Call& call, Instant until,
                                                                const std::stop_token& stop);
 
-  // For calls that may be repeated, and whose refusals are problems. Runs `call(client, done)`, on one connection after
-  // another, until a leader has answered or refused. At `until` or `stop`, it returns what went wrong last.
+  // Calls `call(client, done)` until a leader responds or rejects it, for idempotent requests. At `until` or `stop`,
+  // returns the last error.
   template <class Answer>
   [[nodiscard]] rpc::CallResult<Answer> ask_leader(const auto& call, Instant until,
                                                    const std::stop_token& stop) {
-    while (const auto connection = this->connection(until, stop)) {
-      Awaited<Answer> awaited;
-      call(connection->client(), awaited.done());
-      auto* const result = awaited.wait(stop);
-      if (result == nullptr) break;
-      if (result->ok() || !wait_to_ask_again(connection, result->error(), until, stop))
-        return std::move(*result);
-    }
+    const auto send = [&](Connection& connection, rpc::Done<Answer> done) {
+      call(connection.client(), std::move(done));
+      return true;
+    };
+    const auto retry = [](const auto& result) {
+      return result.ok() ? std::nullopt : retry_after(result.error());
+    };
+    if (auto result = call_leader<Answer>(send, retry, until, stop)) return *std::move(result);
     return Failure{rpc::CallError{rpc::CallFailure{rpc::CallFailure::Kind::unanswered, problem()}}};
+  }
+
+  struct Retry {
+    bool reconnect = false;  // Look for the leader again.
+    std::string leader{};    // The leader's address, if the response names it.
+    std::chrono::milliseconds delay{20};
+  };
+  // The retry loop for all requests to the leader. `send(connection, done)` starts an attempt, or returns false to
+  // give up. `retry(result)` returns a Retry, or nullopt if the result is final. Returns the last result, which is not
+  // final if `until` or `stop` came during the delay; nullopt if there was no connection or no result.
+  template <class Answer>
+  [[nodiscard]] std::optional<rpc::CallResult<Answer>> call_leader(const auto& send, const auto& retry,
+                                                                   Instant until,
+                                                                   const std::stop_token& stop) {
+    while (const auto connection = this->connection(until, stop)) {
+      auto result = call_once<Answer>(send, *connection, stop);
+      if (!result) break;
+      const std::optional<Retry> next = retry(*result);
+      if (!next) return result;
+      if (!result->ok()) runtime_.log(log_level::debug, connection->address + ": " + result->error().text());
+      if (next->reconnect) doubt(connection, next->leader);
+      wait_until(std::min(until, clock_.now() + next->delay), stop);
+      if (stop.stop_requested() || clock_.now() >= until) return result;
+    }
+    return std::nullopt;
   }
 
   // Calls `send` with the connection that is up, if there is one, and on the link's thread with each later one while the
@@ -146,10 +158,27 @@ class Link {
   // than its content.
   static constexpr std::chrono::milliseconds gathering{3};
 
-  // False: the refusal is final, or there is no time left.
-  [[nodiscard]] bool wait_to_ask_again(const std::shared_ptr<Connection>& connection,
-                                       const rpc::CallError& after, Instant until,
-                                       const std::stop_token& stop);
+  [[nodiscard]] static std::optional<Retry> retry_after(const rpc::CallError& error);
+  // Returns nullopt if `send` gives up or a stop is requested before the result arrives.
+  template <class Answer>
+  static std::optional<rpc::CallResult<Answer>> call_once(const auto& send, Connection& connection,
+                                                          const std::stop_token& stop) {
+    struct State {
+      std::mutex mutex;
+      std::condition_variable_any ready;
+      std::optional<rpc::CallResult<Answer>> result;
+    };
+    const auto state = std::make_shared<State>();  // The callback may run after this function has returned.
+    const auto done = [state](rpc::CallResult<Answer> result) {
+      const std::lock_guard lock(state->mutex);
+      state->result.emplace(std::move(result));
+      state->ready.notify_all();
+    };
+    if (!send(connection, done)) return std::nullopt;
+    std::unique_lock lock(state->mutex);
+    state->ready.wait(lock, stop, [&] { return state->result.has_value(); });
+    return std::move(state->result);
+  }
   void run();
   [[nodiscard]] std::shared_ptr<Connection> find_leader();
   [[nodiscard]] std::shared_ptr<Connection> open_at(const std::string& address, std::string& leads);
@@ -162,13 +191,13 @@ class Link {
   // Does nothing while other reports are on their way.
   void send_reports(Connection& connection);
   void send_all_reports(Connection& connection);
-  void wait(std::chrono::milliseconds time);
+  void wait_until(Instant until, const std::stop_token& stop = {});
 
-  const Options options_;
-  const Log log_;
-  const OnConnected on_connected_;
+  Runtime& runtime_;
+  const client_options& options_ = runtime_.options();
+  const Clock& clock_ = runtime_.clock();
+  const std::uint64_t seed_ = runtime_.draw(~std::uint64_t{0});
   const OnCommands on_commands_;
-  const Clock clock_;
   rpc::Reactor reactor_;
 
   mutable std::mutex mutex_;  // guards what follows

@@ -1,5 +1,7 @@
 #include "participant-sdk/support/thread_pool.h"
 
+#include <atomic>
+#include <memory>
 #include <system_error>
 #include <utility>
 
@@ -54,6 +56,52 @@ void Tasks::run() {
     }
     task();
   }
+}
+
+namespace {
+
+// Each thread takes the next function that nobody has taken, so no one waits for a thread that is busy
+// elsewhere. Helpers that come too late find nothing to do, and touch nothing of a caller that has returned.
+class Round {
+ public:
+  explicit Round(std::vector<std::function<void()>> all) : all_(std::move(all)), problems_(all_.size()) {}
+
+  void help() {
+    for (std::size_t mine = next_++; mine < all_.size(); mine = next_++) {
+      problems_[mine] = exception_of(all_[mine]);
+      const std::lock_guard lock(mutex_);
+      if (++over_ == all_.size()) changed_.notify_one();
+    }
+  }
+  void wait() {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [&] { return over_ == all_.size(); });
+    // The last helper may destroy this object while the caller still looks at what was thrown. So the caller takes that
+    // with it.
+    const std::vector<std::exception_ptr> problems = std::move(problems_);
+    for (const std::exception_ptr& problem : problems) {
+      if (problem) std::rethrow_exception(problem);
+    }
+  }
+
+ private:
+  const std::vector<std::function<void()>> all_;
+  std::atomic<std::size_t> next_{0};
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::size_t over_ = 0;                      // guarded by mutex_
+  std::vector<std::exception_ptr> problems_;  // each written by who has taken it, before it is over
+};
+
+}  // namespace
+
+void side_by_side(Tasks& with, std::vector<std::function<void()>> all) {
+  if (all.size() == 1) return all.front()();
+  const std::size_t others = all.empty() ? 0 : all.size() - 1;
+  const auto round = std::make_shared<Round>(std::move(all));
+  for (std::size_t i = 0; i < others; ++i) with.post([round] { round->help(); });
+  round->help();
+  round->wait();
 }
 
 }  // namespace vow::sdk

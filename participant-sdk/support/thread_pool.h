@@ -5,12 +5,21 @@
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
+#include <exception>
 #include <functional>
 #include <mutex>
 #include <thread>
 #include <vector>
 
 namespace vow::sdk {
+
+// Runs `work` and returns the exception that it throws, or null.
+std::exception_ptr exception_of(const auto& work) try {
+  work();
+  return nullptr;
+} catch (...) {
+  return std::current_exception();
+}
 
 // Thread-safe.
 class Tasks {
@@ -41,5 +50,9 @@ class Tasks {
   std::deque<std::function<void()>> tasks_;
   std::vector<std::thread> threads_;
 };
+
+// Runs each of them once, here or wherever a thread is free; returns when
+// all are over. If some throw, throws what the first of those did.
+void side_by_side(Tasks& with, std::vector<std::function<void()>> all);
 
 }  // namespace vow::sdk

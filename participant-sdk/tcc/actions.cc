@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "participant-sdk/support/errors.h"
-#include "participant-sdk/transaction/transaction.h"
 
 namespace vow::sdk {
 namespace {

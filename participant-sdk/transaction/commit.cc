@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/core/client_core.h"
 #include "participant-sdk/support/errors.h"
 #include "participant-sdk/transaction/transaction.h"
 
@@ -16,6 +15,23 @@ wire::Preparation on_wire(const preparation& as) {
   one.branch = as.branch;
   one.nonce = static_cast<std::int64_t>(as.nonce);
   return one;
+}
+
+void run_afterwards(const Runtime& runtime, const Afterwards& of, bool is_committed) {
+  for (const auto& work : of.wanted(is_committed)) {
+    std::string problem;
+    try {
+      work();
+      continue;
+    } catch (const std::exception& why) {
+      problem = why.what();
+    } catch (...) {
+      if (runtime.is_dead()) throw;  // a test has ended the client
+      problem = "what it threw is no std::exception";
+    }
+    runtime.log(log_level::warning, fmt::format("what was to be done after a {} failed: {}",
+                                                is_committed ? "commit" : "rollback", problem));
+  }
 }
 
 }  // namespace
@@ -34,8 +50,7 @@ std::vector<preparation> transaction::vote() {
   all.insert(all.end(), shared.begin(), shared.end());
   for (Enlisted* one : prepared) {
     all.push_back(one->as);
-    const auto call = [&](Connection& connection, rpc::CallTimeout timeout,
-                          const rpc::Done<wire::Answer>& done) {
+    const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
       connection.client().vote(vote_of(*one, connection), timeout, done);
     };
     // The vote is sent although it may be too late. Nobody else would tell this process so, and what it has
@@ -64,8 +79,7 @@ std::vector<preparation> transaction::leave_to_others() {
   std::vector<preparation> all;
   for (Enlisted& one : branches_) {
     if (!one.shared) continue;
-    const auto call = [&](Connection& connection, rpc::CallTimeout timeout,
-                          const rpc::Done<wire::Answer>& done) {
+    const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
       wire::Enlistment enlistment;
       enlistment.xid = xid_;
       enlistment.branch = one.as.branch;
@@ -98,7 +112,7 @@ void transaction::commit_alone() {
     only.work->commit_alone(only.as);
   } catch (const outcome_unknown&) {
     afterwards_.reset();
-    core_.is_in_doubt_alone(only.as, only.resource);
+    core_.outcomes().add_in_doubt(only.as, only.resource);
     throw;
   }
   core_.after(step::end, only.resource);
@@ -169,7 +183,7 @@ std::vector<transaction::Enlisted*> transaction::prepare() {
       if (one.shared) return;
       if (core_.clock().now() >= deadline_) throw too_late(xid_, one.resource, "be prepared");
       core_.before(step::prepare, one.resource);
-      one.held = core_.prepare(one.resource, one.as, one.work);
+      one.held = core_.phase_two().prepare(one.resource, one.as, one.work);
       if (!one.held) return;
       one.as = one.held->as;
       core_.after(step::prepare, one.resource);
@@ -224,8 +238,7 @@ wire::Vote transaction::vote_of(const Enlisted& one, const Connection& on) const
 // the answer is lost, all of it is sent again; a repetition has the same effect.
 std::optional<wire::Answer> transaction::decide(const std::vector<Enlisted*>& prepared) {
   const wire::Commit commit = commit_of(prepared);
-  const auto call = [&](Connection& connection, rpc::CallTimeout timeout,
-                        const rpc::Done<wire::Answer>& done) {
+  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     for (const Enlisted* one : prepared) {
       core_.before(step::vote, one->resource);
       connection.client().vote(vote_of(*one, connection), timeout,
@@ -243,8 +256,7 @@ std::optional<wire::Answer> transaction::decide(const std::vector<Enlisted*>& pr
 // The caller can then read its own writes everywhere. The transaction is committed, even if this wait fails.
 void transaction::wait_for_others(const wire::Commit& decided) {
   const Instant until = core_.clock().now() + options_.completion_timeout;
-  const auto call = [&](Connection& connection, rpc::CallTimeout timeout,
-                        const rpc::Done<wire::Answer>& done) {
+  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(until - core_.clock().now());
     wire::Commit waiting = decided;
     constexpr std::int64_t an_hour_ms = 3'600'000;  // longer than that the coordinator keeps nobody waiting
@@ -257,8 +269,7 @@ void transaction::wait_for_others(const wire::Commit& decided) {
 
 bool transaction::undo_at_coordinator() {
   const wire::Rollback rollback = rollback_of_all();
-  const auto call = [&](Connection& connection, rpc::CallTimeout timeout,
-                        const rpc::Done<wire::Answer>& done) {
+  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     connection.client().rollback(rollback, timeout, done);
   };
   const auto undone =
@@ -268,13 +279,11 @@ bool transaction::undo_at_coordinator() {
 
 void transaction::end(Enlisted& one, bool committed) {
   core_.before(step::end, one.resource);
-  if (committed) {
-    one.held->work->commit();
-  } else {
-    one.held->work->rollback();
-  }
+  committed ? one.held->work->commit() : one.held->work->rollback();
   core_.after(step::end, one.resource);
-  core_.ended(one.held, committed ? wire::Action::commit : wire::Action::rollback);
+  const auto action = committed ? wire::Action::commit : wire::Action::rollback;
+  core_.phase_two().mark_finished(*one.held, action);
+  core_.phase_two().acknowledge(one.held->as, action, one.held->resource);
 }
 
 // A branch that cannot be ended now stays held: the coordinator asks for its end again and again.
@@ -286,7 +295,7 @@ void transaction::finish(bool committed) {
     } catch (const std::exception& problem) {
       core_.log(log_level::warning, fmt::format("{} of {} could not be ended now and will be later: {}",
                                                 one.resource, xid_, problem.what()));
-      core_.let_go(one.held);
+      core_.phase_two().release(*one.held);
     }
     one.held.reset();
   });
@@ -294,7 +303,7 @@ void transaction::finish(bool committed) {
 
 void transaction::leave_in_doubt(const std::vector<Enlisted*>& prepared) {
   afterwards_.reset();  // who has asked for it is told that the outcome is unknown, and may be gone later
-  for (Enlisted* one : prepared) core_.let_go(std::exchange(one->held, nullptr));
+  for (Enlisted* one : prepared) core_.phase_two().release(*std::exchange(one->held, nullptr));
 }
 
 void transaction::rollback() {
@@ -322,7 +331,7 @@ void transaction::rollback() {
     } catch (const std::exception& problem) {
       core_.log(log_level::warning,
                 fmt::format("{} of {} could not be rolled back now: {}", one.resource, xid_, problem.what()));
-      if (one.held) core_.let_go(one.held);
+      if (one.held) core_.phase_two().release(*one.held);
     }
     if (!one.held && one.at_work() != nullptr) one.at_work()->has_ended(false);
     one.held.reset();
@@ -348,7 +357,7 @@ void transaction::afterwards(bool if_committed, std::function<void()> work) {
 }
 
 void transaction::has_ended(bool is_committed) {
-  if (const auto wanted = std::exchange(afterwards_, nullptr)) core_.run_afterwards(*wanted, is_committed);
+  if (const auto wanted = std::exchange(afterwards_, nullptr)) run_afterwards(core_, *wanted, is_committed);
 }
 
 void transaction::leave_afterwards_to_branches() {
@@ -364,7 +373,7 @@ void transaction::leave_afterwards_to_branches() {
     // Not on the thread that tells: it has more branches to end.
     one->when_ended([wanted, &core = core_](std::optional<bool> is_committed) {
       if (const auto end = wanted->told(is_committed))
-        core.tasks().post([wanted, end, &core] { core.run_afterwards(*wanted, *end); });
+        core.tasks().post([wanted, end, &core] { run_afterwards(core, *wanted, *end); });
     });
   }
 }

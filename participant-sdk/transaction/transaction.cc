@@ -6,8 +6,10 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/types/xid.h"
-#include "participant-sdk/core/client_core.h"
+#include "participant-sdk/lock/locks.h"
 #include "participant-sdk/support/errors.h"
+
+#include "vow/sql.h"
 
 namespace vow::sdk {
 namespace {
@@ -271,6 +273,85 @@ std::vector<preparation> transaction::called() const {
   std::vector<preparation> all;
   for (const Call& call : calls_) all.insert(all.end(), call.branches.begin(), call.branches.end());
   return all;
+}
+
+// --- rows and named locks
+
+bool transaction::ask(resource& on, const row_request& about) {
+  if (failed_) std::rethrow_exception(failed_);
+  try {
+    if (about.key.empty()) throw row_without_key(xid_, about.table);
+    return ask(enlist(on), on.name(), about);
+  } catch (...) {
+    failed_ = std::current_exception();
+    throw;
+  }
+}
+
+bool transaction::ask(branch& in, const std::string& resource, const row_request& about) {
+  try {
+    const WatchedWork::Asking asking(*work_, about);
+    return in.ask(about);
+  } catch (const sql::failure& why) {
+    if (!in.is_transient(why)) throw row_refused(xid_, row_named(about), resource, why.what());
+    throw row_held(xid_, row_named(about), resource, why.what());
+  }
+}
+
+void transaction::has_lost(const std::string& resource, const row_request& about) {
+  // If it was locked before the work began, nobody else has changed it since: then the version comes from outside.
+  const auto lock = about.is == row_request::kind::expect ? row_request::kind::keep : row_request::kind::lock;
+  const bool may_succeed =
+      !attempts_ || attempts_->lost.insert({resource, about.table, about.key, lock}).second;
+  const conflict why =
+      row_changed.retryable_if(may_succeed)(xid_, row_named(about), resource, about.version.text());
+  failed_ = std::make_exception_ptr(why);
+  throw why;
+}
+
+void transaction::lock_lost(branch& in, const std::string& resource) {
+  if (!attempts_) return;
+  for (const LostRow& one : attempts_->lost) {
+    if (one.resource == resource && !attempts_->in_steps.contains({resource, one.table, one.key}))
+      (void)ask(in, resource, {.is = one.lock, .table = one.table, .key = one.key});
+  }
+}
+
+void transaction::before_prepare(std::function<void()> work) {
+  if (state_ != State::working) throw is_over(xid_, name_);
+  before_prepare_.push_back(std::move(work));
+}
+
+void transaction::work_before_prepare() {
+  if (failed_) std::rethrow_exception(failed_);
+  for (std::size_t i = 0; i < before_prepare_.size(); ++i) {
+    const auto next = std::move(before_prepare_[i]);  // it may add others
+    next();
+  }
+  before_prepare_.clear();
+  if (failed_) std::rethrow_exception(failed_);
+}
+
+std::uint64_t transaction::take_lock(std::string_view name, lock_options options) {
+  if (state_ != State::working) throw is_over(xid_, name_);
+  if (path_ != root_path)
+    throw bad_options("lock() was called in a part of a transaction that began elsewhere",
+                      "call it where the transaction is begun and committed");
+  if (const auto known = locks_.find(name); known != locks_.end()) {
+    if (options.shared || !known->second.is_shared) return known->second.token;
+    throw bad_options(
+        fmt::format("'{}' holds the lock '{}' shared, and now wants it for itself", name_, name),
+        "ask for it exclusively the first time");
+  }
+  need_coordinator();
+  has_asked_for_lock_ = true;
+  if (options.owner.empty()) options.owner = name_.substr(0, 128);
+  if (!options.stop.stop_possible()) options.stop = options_.stop;
+  const auto held =
+      acquire_lock(core_, core_.link(), core_.leases(), name, options, true, tell_xid(), deadline_);
+  held->forget();
+  locks_.emplace(name, OwnLock{held->token, options.shared});
+  return held->token;
 }
 
 }  // namespace vow::sdk

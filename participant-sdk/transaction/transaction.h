@@ -10,13 +10,11 @@
 //
 // What holds:
 //   - A prepared branch is rolled back only when the coordinator says that its transaction is.
-//   - Each branch that was prepared is known to the core by its name until it has ended (client_core.h).
+//   - Each branch that was prepared is held by PhaseTwo until it has ended.
 #pragma once
 
 #include <atomic>
-#include <chrono>
 #include <compare>
-#include <cstdint>
 #include <exception>
 #include <functional>
 #include <map>
@@ -24,27 +22,16 @@
 #include <mutex>
 #include <optional>
 #include <set>
-#include <stop_token>
 #include <string>
 #include <tuple>
 #include <vector>
 
-#include "participant-sdk/branch/shared_branches.h"
-#include "participant-sdk/deadlock/wait_tracker.h"
-#include "participant-sdk/propagation/call_path.h"
-#include "participant-sdk/propagation/context.h"
-#include "participant-sdk/session/coordinator_session.h"
+#include "participant-sdk/core/client_core.h"
 #include "participant-sdk/transaction/completion_callbacks.h"
 
-#include "vow/branch.h"
-#include "vow/call.h"
-#include "vow/client.h"
 #include "vow/resource.h"
 
 namespace vow::sdk {
-
-class client_core;
-struct HeldBranch;
 
 // A row that others have changed under an earlier attempt at the same work.
 struct LostRow {
@@ -244,5 +231,8 @@ class transaction {
 // client::run(): runs `body` in new transactions until one is committed, or the last attempt has failed.
 void run_until_committed(client_core& core, std::string_view name, const run_options& options,
                          const std::function<void(tx&)>& body);
+// Implements client_core::RunSagaStep.
+void run_saga_step(client_core& core, const wire::Command& command, std::stop_token stop,
+                   const SagaStepBody& body);
 
 }  // namespace vow::sdk

@@ -49,7 +49,7 @@ std::optional<sql::problem> try_to_end(server& at, const preparation& which, end
   if (!on.server().detaches_at_prepare) wait_for_release(on, which, at.released());
   const auto problem = on.try_run(verb(how) + " " + name);
   if (!problem || problem->number == number::xa_rolled_back) return std::nullopt;
-  if (is_lost(*problem)) return problem;
+  if (mysql::is_lost(*problem)) return problem;
   if (problem->number != number::xa_unknown) throw not_ended(*problem, which, how);
   if (is_listed(on, which)) {
     at.released().forget(which);

@@ -15,13 +15,6 @@ namespace {
 // Fixed for ever.
 constexpr std::int64_t making_lock = 0x766f772e'6d616b65;  // "vow.make"
 
-// It looks first, since a role that may use the table is not always allowed to create it. The lock is needed
-// because two sessions that create it at once can fail in spite of `if not exists`.
-void make_table(session& on, std::string_view name, std::string_view statement) {
-  if (!sql::is_true(on.run(fmt::format("select to_regclass('{}') is not null", name)).rows.at(0)[0]))
-    on.run(fmt::format("select pg_advisory_xact_lock({}); {}", making_lock, statement));
-}
-
 error not_done(const preparation& as, const sql::problem& why) {
   return failures::not_done.retryable_if(is_lost(why) || is_passing(why))(as, why.words);
 }
@@ -40,22 +33,11 @@ void commit(session& on, const preparation& as) {
 
 }  // namespace
 
-std::string server::make_fence_table() {
-  std::string name;
-  reading("making the table vow_fence", [&](session& on) {
-    // Fences run with the role of the work.
-    const std::string role =
-        sql::text(on.run(on.work_role() + "; select quote_ident(current_user)").rows.at(0)[0]);
-    make_table(on, "vow_fence",
-               "create table if not exists vow_fence (name text primary key, token bigint not null); grant "
-               "select, insert, update on vow_fence to " +
-                   role);
-    const auto found = on.run(
-        "select nspname from pg_catalog.pg_class t join pg_catalog.pg_namespace n on n.oid = relnamespace "
-        "where t.oid = to_regclass('vow_fence')");
-    name = sql::text(found.rows.at(0)[0]) + ".vow_fence";
-  });
-  return name;
+// It looks first, since a role that may use the table is not always allowed to create it. The lock is needed
+// because two sessions that create it at once can fail in spite of `if not exists`.
+void make_table(session& on, std::string_view name, std::string_view statement) {
+  if (!sql::is_true(on.run(fmt::format("select to_regclass('{}') is not null", name)).rows.at(0)[0]))
+    on.run(fmt::format("select pg_advisory_xact_lock({}); {}", making_lock, statement));
 }
 
 void record_book::make() {

@@ -10,8 +10,12 @@
 namespace vow::postgres {
 
 class server;
+class session;
 
 extern const sql::dialect dialect;
+
+// Runs `statement` unless the table exists.
+void make_table(session& on, std::string_view name, std::string_view statement);
 
 // Thread-safe. The table is where the session's search_path leads first.
 class record_book final : public sql::book {

@@ -72,4 +72,22 @@ bool server::ask(session& on, const row_request& about) {
   }
 }
 
+std::string server::make_fence_table() {
+  std::string name;
+  reading("making the table vow_fence", [&](session& on) {
+    // Fences run with the role of the work.
+    const std::string role =
+        sql::text(on.run(on.work_role() + "; select quote_ident(current_user)").rows.at(0)[0]);
+    make_table(on, "vow_fence",
+               "create table if not exists vow_fence (name text primary key, token bigint not null); grant "
+               "select, insert, update on vow_fence to " +
+                   role);
+    const auto found = on.run(
+        "select nspname from pg_catalog.pg_class t join pg_catalog.pg_namespace n on n.oid = relnamespace "
+        "where t.oid = to_regclass('vow_fence')");
+    name = sql::text(found.rows.at(0)[0]) + ".vow_fence";
+  });
+  return name;
+}
+
 }  // namespace vow::postgres

@@ -8,7 +8,7 @@
 
 namespace vow::sql {
 
-// Each adapter's rows.cc has one.
+// Each adapter defines one.
 struct dialect {
   std::string_view now;  // milliseconds since 1970, by the database's clock and in any time zone
   // A literal of what the hexadecimal digits `{}` say.

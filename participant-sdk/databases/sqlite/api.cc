@@ -162,4 +162,10 @@ void execute(sqlite3* database, const std::string& sql) {
   if (result != SQLITE_OK) throw engine_error(database, result);
 }
 
+void reset_statements(sqlite3* on) {
+  for (sqlite3_stmt* each = api->next_stmt(on, nullptr); each != nullptr; each = api->next_stmt(on, each)) {
+    if (api->stmt_busy(each) != 0) api->reset(each);
+  }
+}
+
 }  // namespace vow::sqlite

@@ -113,4 +113,7 @@ void execute(sqlite3* database, const std::string& sql);
   return asked.step() ? asked.text(0) : std::string();
 }
 
+// Resets the user's open statements too: they could keep a transaction from ending.
+void reset_statements(sqlite3* on);
+
 }  // namespace vow::sqlite

@@ -28,6 +28,7 @@
 #include "participant-sdk/databases/sqlite/write_set.h"
 #include "participant-sdk/support/scope_exit.h"
 
+#include "vow/doctor.h"
 #include "vow/sqlite/options.h"
 
 namespace vow::sqlite {
@@ -84,7 +85,7 @@ class database {
     if (noting != nullptr) branch_of_ = xid;
   }
 
-  // What a transaction asks of a row (rows.cc). No other writer is let in, so the row is locked already. Throws sql::failure
+  // What a transaction asks of a row. No other writer is let in, so the row is locked already. Throws sql::failure
   // if the request is at fault, and engine_error otherwise.
   [[nodiscard]] bool ask(const row_request& about) const;
   // Throws if the program has replaced a hook: then its changes may not all have been noted.
@@ -155,5 +156,9 @@ class database {
   std::string refusal_;
   std::string xid_;
 };
+
+// A resource does not start if one of these finds something that blocks.
+[[nodiscard]] std::vector<finding> check_library();
+[[nodiscard]] std::vector<finding> check_settings(engine& on);
 
 }  // namespace vow::sqlite

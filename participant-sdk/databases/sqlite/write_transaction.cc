@@ -4,7 +4,6 @@
 #include <cstdint>
 
 #include "participant-sdk/databases/sqlite/errors.h"
-#include "participant-sdk/databases/sqlite/xa/phase_two.h"
 
 namespace vow::sqlite {
 namespace {

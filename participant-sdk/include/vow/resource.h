@@ -115,7 +115,6 @@ class VOW_EXPORT resource {
   [[nodiscard]] bool ask(row_scope in, const row_request& about);
   void rely_on(row_scope in, const row_request& about);
   friend class action;
-  friend class sdk::client_core;
   friend class sdk::transaction;
   friend std::vector<finding> doctor(resource& of);
   [[nodiscard]] sdk::Actions& actions();
@@ -132,7 +131,6 @@ class VOW_EXPORT resource {
   std::once_flag first_action_;
   std::shared_ptr<sdk::Actions> actions_;
   std::atomic<bool> has_actions_{false};
-  const std::chrono::steady_clock::time_point made_at_ = std::chrono::steady_clock::now();
 };
 
 /// A resource whose programs work with `Handle`, which is their driver's own: pqxx::dbtransaction&, MYSQL* or

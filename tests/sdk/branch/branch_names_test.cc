@@ -5,7 +5,7 @@
 
 #include "coordinator/common/types/branch.h"
 #include "coordinator/common/types/xid.h"
-#include "participant-sdk/propagation/call_path.h"
+#include "participant-sdk/propagation/context.h"
 #include "participant-sdk/session/xid_generator.h"
 
 #include "vow/branch.h"

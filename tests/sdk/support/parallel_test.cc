@@ -1,5 +1,3 @@
-#include "participant-sdk/support/parallel.h"
-
 #include <array>
 #include <atomic>
 #include <chrono>
@@ -9,6 +7,8 @@
 #include <thread>
 
 #include <gtest/gtest.h>
+
+#include "participant-sdk/support/thread_pool.h"
 
 namespace vow::sdk {
 namespace {

@@ -12,52 +12,6 @@
 
 namespace vow::sqlite {
 
-std::vector<finding> check_library() {
-  std::vector<finding> into;
-  if (api->compileoption_used("ENABLE_PREUPDATE_HOOK") == 0 || api->libversion_number() < 3'037'000) {
-    into.push_back(
-        {severity::blocks, "VOW-5150",
-         std::string("SQLite ") + api->libversion() + " cannot tell which rows a statement changes",
-         "link SQLite 3.37 or later, compiled with SQLITE_ENABLE_PREUPDATE_HOOK"});
-  }
-  if (api->threadsafe() == 0) {
-    into.push_back({severity::blocks, "VOW-5150", "SQLite is compiled without SQLITE_THREADSAFE",
-                    "link one compiled with it: branches are ended on threads of the client"});
-  }
-  if (api->libversion_number() < 3'051'003) {
-    into.push_back(
-        {severity::warns, "VOW-5160",
-         std::string("SQLite ") + api->libversion() +
-             " can corrupt a database in WAL mode that several connections write to or check-point",
-         "use SQLite 3.51.3 or later; until then let one process alone open the file, by one connection"});
-  }
-  return into;
-}
-
-std::vector<finding> check_settings(engine& on) {
-  std::vector<finding> into;
-  const std::string mode = text_of(on, "PRAGMA main.journal_mode");
-  if (mode != "wal") {
-    into.push_back({severity::tells, "VOW-5152", "the journal is in mode " + mode,
-                    "nothing: the first branch changes it to WAL, for good"});
-  }
-  if (integer_of(on, "PRAGMA main.synchronous") < 2) {
-    into.push_back({severity::blocks, "VOW-5153",
-                    "PRAGMA synchronous is below FULL: a power failure could lose what was vowed",
-                    "set it to FULL or EXTRA in on_open, or allow the loss by may_lose_on_power_failure"});
-  }
-  const std::string encoding = text_of(on, "PRAGMA encoding");
-  if (encoding != "UTF-8") {
-    into.push_back({severity::blocks, "VOW-5154", "texts are in " + encoding,
-                    "copy the data into a database made with PRAGMA encoding = 'UTF-8'"});
-  }
-  if (integer_of(on, "SELECT count(*) FROM temp.sqlite_schema") > 0) {
-    into.push_back({severity::blocks, "VOW-5155", "the connection has temporary tables, views or triggers",
-                    "make them in another connection: temporary triggers would fire again at the commit"});
-  }
-  return into;
-}
-
 namespace {
 
 void check_tables(engine& on, std::vector<finding>& into) {

@@ -9,10 +9,6 @@
 
 namespace vow::sqlite {
 
-// A resource does not start if one of these finds something that blocks.
-[[nodiscard]] std::vector<finding> check_library();
-[[nodiscard]] std::vector<finding> check_settings(engine& on);
-
 [[nodiscard]] std::vector<finding> check(sqlite3* connection,
                                          const std::string& version_column = options().version_column);
 // As above, for a database that this process uses.

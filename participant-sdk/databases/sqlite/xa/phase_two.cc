@@ -22,12 +22,6 @@ transaction::~transaction() {
 
 void transaction::commit() { statement(on_, "COMMIT").run(); }
 
-void reset_statements(sqlite3* on) {
-  for (sqlite3_stmt* each = api->next_stmt(on, nullptr); each != nullptr; each = api->next_stmt(on, each)) {
-    if (api->stmt_busy(each) != 0) api->reset(each);
-  }
-}
-
 namespace {
 
 // Switches foreign keys, triggers and checks off while the rows of a branch are put in place: they have

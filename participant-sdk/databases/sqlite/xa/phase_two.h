@@ -28,9 +28,6 @@ class transaction {
   engine& on_;
 };
 
-// Resets the user's open statements too: they could keep a transaction from ending.
-void reset_statements(sqlite3* on);
-
 // Runs `work` on the connection, between the branches of this process. `problem` says what fails if it throws: "what
 // is prepared could not be listed".
 void between_branches(database& in, const std::string& problem, const std::string& xid,

@@ -1,0 +1,83 @@
+#include "participant-sdk/branch/resource_registry.h"
+
+#include <fmt/format.h>
+#include <pthread.h>
+
+#include "participant-sdk/support/errors.h"
+
+namespace vow::sdk {
+
+void ResourceRegistry::add(const ResourceRef& resource, std::function<void(const Entry&)> recover) {
+  {
+    const auto lock = runtime_.lock();
+    const auto [at, is_new] = entries_.try_emplace(resource.name, resource, runtime_.options().workers);
+    if (!is_new) {
+      throw bad_options(fmt::format("this client has a resource '{}' already", resource.name),
+                        "give each database a name of its own, and make one resource for it");
+    }
+    at->second.recovery = std::thread(std::move(recover), std::cref(at->second));
+    pthread_setname_np(at->second.recovery.native_handle(), "vow-sdk-recover");
+  }
+  announce();
+}
+
+void ResourceRegistry::add_step(const std::string& resource, const std::string& step) {
+  {
+    const auto lock = runtime_.lock();
+    entries_.at(resource).steps.push_back(step);
+  }
+  announce();
+}
+
+ResourceRegistry::Entries::node_type ResourceRegistry::remove(
+    const std::string& name, const std::function<void(const Runtime::Lock&)>& on_removed) {
+  auto lock = runtime_.lock();
+  Entry& entry = entries_.at(name);
+  entry.is_leaving = true;
+  entry.leaving.request_stop();
+  lock.unlock();
+  runtime_.changed().notify_all();
+  announce();  // First, or new commands could keep the resource pinned forever.
+  entry.recovery.join();
+  lock.lock();
+  runtime_.changed().wait(lock, [&] { return entry.pins == 0; });
+  on_removed(lock);
+  return entries_.extract(name);
+}
+
+ResourceRegistry::Pin ResourceRegistry::pin(const std::string& name) {
+  const auto lock = runtime_.lock();
+  const auto at = entries_.find(name);
+  if (at == entries_.end()) return {nullptr, {runtime_}};
+  ++at->second.pins;
+  return {&at->second, {runtime_}};
+}
+
+void ResourceRegistry::Unpin::operator()(Entry* entry) const {
+  const auto lock = runtime.lock();
+  if (--entry->pins == 0 && entry->is_leaving) runtime.changed().notify_all();
+}
+
+std::vector<std::string> ResourceRegistry::names() const {
+  const auto lock = runtime_.lock();
+  std::vector<std::string> names;
+  for (const auto& [name, entry] : entries_) names.push_back(name);
+  return names;
+}
+
+void ResourceRegistry::announce() {
+  const std::lock_guard in_order(announce_mutex_);
+  std::vector<std::string> resources;
+  std::vector<std::string> steps;
+  {
+    const auto lock = runtime_.lock();
+    for (const auto& [name, entry] : entries_) {
+      if (entry.is_leaving) continue;
+      resources.push_back(name);
+      steps.insert(steps.end(), entry.steps.begin(), entry.steps.end());
+    }
+  }
+  link_.serve(std::move(resources), std::move(steps));
+}
+
+}  // namespace vow::sdk

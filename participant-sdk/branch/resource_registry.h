@@ -1,0 +1,72 @@
+// The resources that this process serves, with their worker threads.
+#pragma once
+
+#include <map>
+
+#include "participant-sdk/session/coordinator_session.h"
+#include "participant-sdk/support/runtime.h"
+#include "participant-sdk/support/thread_pool.h"
+#include "participant-sdk/tcc/actions.h"
+
+#include "vow/database.h"
+
+namespace vow::sdk {
+
+// The parts of a vow::resource that background threads use.
+struct ResourceRef {
+  const std::string& name;
+  database& db;
+  Actions& actions;
+  const std::atomic<bool>& has_actions;
+};
+
+// Thread-safe.
+class ResourceRegistry {
+ public:
+  // Each resource has its own threads, so that a slow or unreachable database delays no other.
+  struct Entry : ResourceRef {
+    Entry(const ResourceRef& of, std::uint32_t workers)
+        : ResourceRef(of), xa_pool(workers), tcc_pool(workers), saga_pool(workers) {}
+    const Instant added_at = std::chrono::steady_clock::now();
+    std::uint32_t pins = 0;          // guarded by the client mutex
+    bool is_leaving = false;         // likewise
+    std::vector<std::string> steps;  // likewise; the saga steps, such as "hotels/book"
+    std::stop_source leaving;        // requested together with is_leaving
+    Tasks xa_pool;
+    Tasks tcc_pool;   // Recorded branches may wait for XA branches.
+    Tasks saga_pool;  // Saga steps may take long.
+    std::thread recovery;
+  };
+  struct Unpin {
+    Runtime& runtime;
+    void operator()(Entry* entry) const;
+  };
+  // Blocks the removal of a resource while it exists.
+  using Pin = std::unique_ptr<Entry, Unpin>;
+  using Entries = std::map<std::string, Entry>;
+
+  ResourceRegistry(Runtime& runtime, Link& link) : runtime_(runtime), link_(link) {}
+
+  // Registers a resource and runs `recover` on a new thread. Throws misuse if the name is taken.
+  void add(const ResourceRef& resource, std::function<void(const Entry&)> recover);
+  void add_step(const std::string& resource, const std::string& step);
+  // Joins the recovery thread, waits for all pins, then removes the entry and calls `on_removed` in one critical
+  // section. Destroying the result joins the worker threads.
+  [[nodiscard]] Entries::node_type remove(const std::string& name,
+                                          const std::function<void(const Runtime::Lock&)>& on_removed);
+
+  // Returns null if this process does not serve the resource.
+  [[nodiscard]] Pin pin(const std::string& name);
+  [[nodiscard]] std::vector<std::string> names() const;
+
+ private:
+  // Sends the current resources and saga steps to the coordinator.
+  void announce();
+
+  Runtime& runtime_;
+  Link& link_;
+  Entries entries_;            // guarded by the client mutex
+  std::mutex announce_mutex_;  // Ensures that the last announcement is the newest.
+};
+
+}  // namespace vow::sdk

@@ -1,0 +1,43 @@
+// Acquires and releases named locks (vow/lock.h).
+#pragma once
+
+#include "participant-sdk/lock/lease_keeper.h"
+#include "participant-sdk/support/runtime.h"
+
+namespace vow::sdk {
+
+// A request, which is released or withdrawn when this is destroyed.
+struct HeldLock {
+  HeldLock(Runtime& of, LeaseKeeper& keeper, std::string lock_name, LockRequest numbered)
+      : runtime(of), leases(keeper), name(std::move(lock_name)), request(std::move(numbered)) {}
+  HeldLock(const HeldLock&) = delete;
+  HeldLock& operator=(const HeldLock&) = delete;
+  ~HeldLock() { release(); }
+
+  // The child of a fork() leaves its parent's locks alone.
+  void release() {
+    if (!is_over.exchange(true) && runtime.is_of_this_process()) leases.release(request);
+  }
+  // The coordinator needs no word about it any more.
+  void forget() {
+    is_over = true;
+    leases.forget(request);
+  }
+
+  Runtime& runtime;
+  LeaseKeeper& leases;
+  std::shared_ptr<const void> owner;  // Keeps both alive while the application holds the lock.
+  const std::string name;
+  const LockRequest request;
+  std::uint64_t token = 0;
+  std::atomic<bool> is_over{false};
+};
+
+// Waits for the lock for `options.wait`, but not beyond `deadline`. `xid` is the transaction that will own the lock, or
+// empty. Returns null if the lock is taken and `queue` is false. A request whose lease is lost restarts under the next.
+[[nodiscard]] std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Link& link, LeaseKeeper& leases,
+                                                     std::string_view name, const lock_options& options,
+                                                     bool queue, const std::string& xid = {},
+                                                     Instant deadline = Instant::max());
+
+}  // namespace vow::sdk

@@ -1,0 +1,104 @@
+#include "participant-sdk/support/runtime.h"
+
+#include <algorithm>
+#include <random>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "coordinator/common/base/endpoint.h"
+#include "coordinator/common/types/branch.h"
+#include "participant-sdk/support/errors.h"
+
+namespace vow::sdk {
+namespace {
+
+std::uint64_t seed_of_this_process() {
+  std::random_device device;
+  return static_cast<std::uint64_t>(device()) << 32 | device();
+}
+
+client_options checked(client_options options) {
+  if (options.coordinators.empty())
+    throw bad_options("no coordinator is given",
+                      "name the cluster's members in client_options::coordinators");
+  for (const std::string& address : options.coordinators) {
+    if (!parse_endpoint(address))
+      throw bad_options(fmt::format("'{}' is no address of a coordinator", address), "write it as host:port");
+  }
+  if (options.workers == 0 || options.workers > 1'000)
+    throw bad_options(fmt::format("{} workers cannot be", options.workers), "choose 1 to 1000; 4 is usual");
+  if (options.lease < std::chrono::milliseconds(100) || options.lease > std::chrono::minutes(10))
+    throw bad_options(fmt::format("a lease of {} ms is not allowed", options.lease.count()),
+                      "choose 100 ms to 10 minutes; 10 s is usual");
+  if (options.process.empty()) {
+    char host[256] = {};
+    ::gethostname(host, sizeof(host) - 1);
+    options.process = fmt::format("{}/{}@{}", program_invocation_short_name, ::getpid(), host);
+  }
+  return options;
+}
+
+}  // namespace
+
+BackoffOptions backoff_options(const retry& policy) {
+  const auto ms = [](auto time) { return static_cast<std::uint64_t>(std::max(time, {}).count()); };
+  return {ms(policy.first_wait), ms(policy.longest_wait)};
+}
+
+Runtime::Runtime(client_options options)
+    : options_(checked(std::move(options))),
+      process_(::getpid()),
+      probe_(options_.probe ? options_.probe(options_.process) : nullptr),
+      random_(seed_of_this_process()) {}
+
+bool Runtime::pause(Instant::duration time, const std::stop_token& stop) {
+  Lock lock(mutex_);
+  clock_.wait(changed_, lock, stop, clock_.now() + time, [&] { return stopping_; });
+  return !stopping_ && !stop.stop_requested();
+}
+
+void Runtime::on_connected() {
+  {
+    const Lock lock(mutex_);
+    ++connections_;
+  }
+  changed_.notify_all();
+}
+
+bool Runtime::wait_for_reconnect(std::uint64_t& seen, Instant until, const bool& cancelled) {
+  Lock lock(mutex_);
+  clock_.wait(changed_, lock, {}, until, [&] { return stopping_ || cancelled || connections_ != seen; });
+  seen = connections_;
+  return !stopping_ && !cancelled;
+}
+
+bool Runtime::is_of_this_process() const { return ::getpid() == process_; }
+
+void Runtime::check_process() const {
+  if (!is_of_this_process()) throw made_before_fork();
+  if (probe_) probe_->check_alive();
+}
+
+void Runtime::reached(step at, Edge edge, const std::string& resource) {
+  try {
+    probe_->reached(at, edge, resource);
+  } catch (...) {
+    die();
+    throw;
+  }
+}
+
+std::uint64_t Runtime::draw(std::uint64_t below) {
+  const std::lock_guard lock(random_mutex_);
+  return random_.below(below);
+}
+
+std::chrono::milliseconds Runtime::backoff(const retry& policy, std::uint32_t failures) {
+  const std::lock_guard lock(random_mutex_);
+  return std::chrono::milliseconds(backoff_ms(backoff_options(policy), failures, random_));
+}
+
+std::uint64_t Runtime::draw_nonce() { return draw(txn::nonce_max) + 1; }
+
+}  // namespace vow::sdk
