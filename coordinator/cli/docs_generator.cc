@@ -32,7 +32,7 @@ std::string errors_reference() {
       page += fmt::format("\n## {}\n", chapter);
     }
     page += fmt::format("\n### {} {}\n\n{}\n\n**Why.** {}\n\n**What to do.** {}\n", each.code, each.name,
-                        each.meaning, each.why, each.todo);
+                        each.meaning, each.why, each.advice());
   }
   return page;
 }

@@ -134,11 +134,11 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
     report.refused = command.step.may_refuse;
     report.__set_error(std::string(why.what()).substr(0, error_bytes_max));
   } catch (const std::exception& problem) {
-    report.__set_error(std::string(problem.what()).substr(0, error_bytes_max));
+    report.__set_error(without_retry_advice(problem).substr(0, error_bytes_max));
     runtime_.log(
         log_level::warning,
         fmt::format("{} {} of saga {}: {}", command.action == wire::Action::do_step ? "step" : "undoing step",
-                    command.step.name, command.step.saga, problem.what()));
+                    command.step.name, command.step.saga, without_retry_advice(problem)));
   } catch (const StepAtWorkElsewhere&) {
     is_elsewhere = true;  // that is no error; if it fails there, the command comes again
   } catch (...) {
@@ -171,9 +171,9 @@ void CommandDispatcher::execute(const wire::Command& command) {
     }
     report.done = true;
   } catch (const std::exception& problem) {
-    report.__set_error(std::string(problem.what()).substr(0, error_bytes_max));
+    report.__set_error(without_retry_advice(problem).substr(0, error_bytes_max));
     runtime_.log(log_level::warning,
-                 fmt::format("{} on {}: {}", which.name(), command.resource, problem.what()));
+                 fmt::format("{} on {}: {}", which.name(), command.resource, without_retry_advice(problem)));
   }
   phase_two_.report(std::move(report), command.resource);
 }
@@ -206,7 +206,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
         }
       } catch (const std::exception& why) {
         runtime_.log(log_level::warning, fmt::format("{} on {} cannot be prepared: {}", command.xid,
-                                                     command.resource, why.what()));
+                                                     command.resource, without_retry_advice(why)));
         taken.branch->work->has_ended(false);
       }
       shared_.drop(command.xid, command.preparation.branch);

@@ -76,7 +76,8 @@ void SharedBranches::rollback(const std::string& xid, const std::string& branch)
     taken.branch->work->rollback();
   } catch (const std::exception& problem) {
     // What is not prepared is lost with its connection.
-    runtime_.log(log_level::debug, fmt::format("{} in {}: {}", xid, taken.branch->resource, problem.what()));
+    runtime_.log(log_level::debug,
+                 fmt::format("{} in {}: {}", xid, taken.branch->resource, without_retry_advice(problem)));
   }
   taken.branch->work->has_ended(false);
   taken.branch.reset();
@@ -122,8 +123,8 @@ void SharedBranches::discard(const Key& key, const char* reason) {
     runtime_.log(log_level::info,
                  fmt::format("{} has a shared branch here, which is undone: {}", xid, reason));
   } catch (const std::exception& problem) {
-    runtime_.log(log_level::warning,
-                 fmt::format("a shared branch of {} could not be rolled back: {}", xid, problem.what()));
+    runtime_.log(log_level::warning, fmt::format("a shared branch of {} could not be rolled back: {}", xid,
+                                                 without_retry_advice(problem)));
   }
 }
 

@@ -39,7 +39,7 @@ bool resource::ask(row_scope in, const row_request& about) {
     try {
       return step->rows.ask(about);
     } catch (const sql::failure& why) {
-      throw sdk::row_refused(xid, sdk::row_named(about), name_, why.what());
+      throw sdk::row_refused(xid, sdk::row_named(about), name_, sdk::without_retry_advice(why));
     }
   } catch (...) {
     if (step->of != nullptr) step->of->has_failed(std::current_exception());

@@ -35,7 +35,7 @@ statement statement_of(const error& why) {
 
 error::facts not_done(const tx& in, const std::string& where, const statement& said) {
   const std::string code = said.code.empty() ? std::string() : said.code + ": ";
-  const std::string usual = said.retryable ? "the transaction is rolled back and can be run again"
+  const std::string usual = said.retryable ? "the transaction is rolled back"
                                            : "mend the request or the service, whose log may say more";
   const auto refused = sdk::service_refused.retryable_if(said.retryable);
   return refused(in.xid(), where, code, said.why, said.hint.empty() ? usual : said.hint).about();

@@ -9,6 +9,7 @@
 #include <pthread.h>
 
 #include "participant-sdk/propagation/context.h"
+#include "participant-sdk/support/errors.h"
 
 namespace vow::sdk {
 namespace {
@@ -71,7 +72,8 @@ void DeadlockWatch::run() {
       // The last call says that nobody waits any more.
       is_answered = (waits.empty() && before.empty()) || tell(waits);
     } catch (const std::system_error& why) {
-      runtime_.log(log_level::info, fmt::format("deadlocks cannot be searched for now: {}", why.what()));
+      runtime_.log(log_level::info,
+                   fmt::format("deadlocks cannot be searched for now: {}", without_retry_advice(why)));
       const std::lock_guard lock(mutex_);
       answers_.clear();
     }
@@ -158,8 +160,8 @@ DeadlockWatch::LastAnswer DeadlockWatch::ask(const std::string& resource, Sessio
     if (const auto pin = resources_.pin(resource)) found = pin->db.waiting(numbers, watch_after);
   } catch (const std::exception& why) {
     again = std::chrono::steady_clock::now() + watch_after_a_failure;
-    runtime_.log(log_level::info,
-                 fmt::format("{} cannot be searched for deadlocks now: {}", resource, why.what()));
+    runtime_.log(log_level::info, fmt::format("{} cannot be searched for deadlocks now: {}", resource,
+                                              without_retry_advice(why)));
   }
   std::erase_if(sessions,
                 [&](const auto& each) { return std::ranges::find(found, each.number) == found.end(); });
@@ -199,7 +201,7 @@ bool DeadlockWatch::tell(const Waits& all) {
           });
         } catch (const std::exception& why) {
           runtime_.log(log_level::info, fmt::format("{} could not be interrupted in {}: {}", work->xid(),
-                                                    resource, why.what()));
+                                                    resource, without_retry_advice(why)));
         }
       });
     }

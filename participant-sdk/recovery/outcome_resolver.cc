@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "participant-sdk/support/errors.h"
+
 namespace vow::sdk {
 
 void OutcomeResolver::add_in_doubt(const preparation& as, const std::string& resource) {
@@ -35,7 +37,8 @@ std::optional<outcome> OutcomeResolver::local_outcome(const std::string& xid) {
     }
     return std::nullopt;
   } catch (const std::exception& problem) {
-    runtime_.log(log_level::debug, fmt::format("{} is not known yet: {}", xid, problem.what()));
+    runtime_.log(log_level::debug,
+                 fmt::format("{} is not known yet: {}", xid, without_retry_advice(problem)));
     return outcome::unknown;
   }
 }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/types/xid.h"
+#include "participant-sdk/support/errors.h"
 
 namespace vow::sdk {
 namespace {
@@ -63,8 +64,8 @@ std::vector<database::found> Recovery::list_prepared(const Resource& resource, C
     if (resource.has_actions) mark_finished_sagas(resource.name, *book, connection);
     book->clean();
   } catch (const std::exception& problem) {  // what is prepared has to be ended all the same
-    runtime_.log(log_level::warning,
-                 fmt::format("cleaning the table vow_branch of {}: {}", resource.name, problem.what()));
+    runtime_.log(log_level::warning, fmt::format("cleaning the table vow_branch of {}: {}", resource.name,
+                                                 without_retry_advice(problem)));
   }
   return all;
 }
@@ -108,8 +109,8 @@ Recovery::Scan Recovery::scan_exclusively(const Resource& resource) {
   try {
     resource.db.alone([&] { search = scan(resource); });
   } catch (const std::exception& problem) {
-    runtime_.log(log_level::warning,
-                 fmt::format("looking for what is left prepared in {}: {}", resource.name, problem.what()));
+    runtime_.log(log_level::warning, fmt::format("looking for what is left prepared in {}: {}", resource.name,
+                                                 without_retry_advice(problem)));
   }
   return search;
 }
@@ -163,7 +164,7 @@ void Recovery::resolve(const Resource& resource, const std::shared_ptr<Connectio
                                                 resource.name, committed ? "committed" : "rolled back"));
     } catch (const std::exception& problem) {
       runtime_.log(log_level::warning, fmt::format("{} in {} could not be ended: {}", left[i].name(),
-                                                   resource.name, problem.what()));
+                                                   resource.name, without_retry_advice(problem)));
     }
   }
 }

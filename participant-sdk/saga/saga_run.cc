@@ -200,7 +200,7 @@ std::string client::saga(std::string_view name, const saga_options& options,
   try {
     body(in);
   } catch (const std::exception& thrown) {
-    undo(thrown.what());
+    undo(sdk::without_retry_advice(thrown));
     throw;
   } catch (...) {
     undo("its function has thrown");

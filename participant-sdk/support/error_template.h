@@ -1,6 +1,6 @@
 // An error as a constant: its code, its text, and what to do about it. Called, it makes the exception.
 //
-//   constexpr ErrorText<rolled_back, 1> too_slow{"VOW-5999", "{name} has waited for {} ms", "run it again", may_retry};
+//   constexpr ErrorText<rolled_back, 1> too_slow{"VOW-5999", "{name} has waited for {} ms", "raise the timeout", may_retry};
 //   throw too_slow(preparation, waited_ms);
 //
 // The first argument is the xid or the preparation that the error concerns, if there is one. Each further one replaces

@@ -7,9 +7,19 @@
 
 namespace vow {
 
+namespace {
+
+std::string message_of(const error::facts& about, bool advises_retry) {
+  return fmt::format("{}: {}{}{}{}", about.code, about.what, about.xid.empty() ? "" : " [" + about.xid + "]",
+                     advises_retry ? "; run the transaction again" : "",
+                     about.hint.empty() ? "" : "; " + about.hint);
+}
+
+}  // namespace
+
 error::error(facts about)
-    : std::runtime_error(about.code + ": " + about.what + (about.xid.empty() ? "" : " [" + about.xid + "]") +
-                         (about.hint.empty() ? "" : "; " + about.hint)),
+    : std::runtime_error(
+          message_of(about, about.retryable && about.outcome == outcome::rolled_back && !about.xid.empty())),
       facts_(std::make_shared<const facts>(std::move(about))) {}
 
 namespace sdk {
@@ -71,6 +81,11 @@ error::facts filled_in(error::facts about, const preparation& of, std::initializ
     }
   }
   return about;
+}
+
+std::string without_retry_advice(const std::exception& cause) {
+  const auto* const known = dynamic_cast<const error*>(&cause);
+  return known == nullptr ? cause.what() : message_of(known->about(), false);
 }
 
 std::string row_named(const row_request& about) {

@@ -1,4 +1,7 @@
 // The errors that the SDK throws whatever the database is. `vow explain` explains the codes.
+//
+// A hint addresses the cause and never advises a rerun of the transaction: the same failure may occur in phase two, where
+// a rerun would apply the work twice. error::what() adds that advice if the error is retryable and rolled back.
 #pragma once
 
 #include <string>
@@ -14,6 +17,10 @@ class Answer;
 }
 
 namespace vow::sdk {
+
+// Returns what() without the advice to rerun the transaction. Use it to report an error from phase two, recovery or a
+// saga step, and to quote one error in another.
+[[nodiscard]] std::string without_retry_advice(const std::exception& cause);
 
 inline constexpr ErrorText<unavailable, 2> no_coordinator{
     "VOW-5001", "'{}' could not begin: no coordinator that leads was found in time ({})",
@@ -37,10 +44,10 @@ inline constexpr ErrorText<outcome_unknown, 2> in_doubt{
     "do not do it again; client::wait() tells what became of it, as soon as a coordinator answers",
     is_unknown};
 inline constexpr ErrorText<rolled_back, 2> transient{
-    "VOW-5023", "'{}' failed in a way that may not happen again: {}", "run the transaction again", may_retry};
+    "VOW-5023", "'{}' failed in a way that may not happen again: {}", "", may_retry};
 inline constexpr ErrorText<rolled_back, 2> gave_way{
     "VOW-5029", "'{}' gave way to {}, which began earlier: they waited for each other in different databases",
-    "run the transaction again; taking databases and rows in the same order everywhere avoids it", may_retry};
+    "taking databases and rows in the same order everywhere avoids it", may_retry};
 
 // The coordinator accepted nothing of the transaction, and it is certain that it never will.
 [[nodiscard]] rolled_back not_accepted(const wire::Answer& answer, const std::string& xid,
@@ -67,33 +74,33 @@ inline constexpr ErrorText<error, 1> shared_in_use{
 inline constexpr ErrorText<error, 4> service_refused{"VOW-5020", "{} did not do its part: {}{}", "{}"};
 inline constexpr ErrorText<rolled_back, 3> service_silent{
     "VOW-5021", "{} has not answered, sent {} times: {}",
-    "nothing of it remains, wherever the work came to: the transaction is rolled back and can be run again; "
+    "nothing of it remains, wherever the work came to: the transaction is rolled back; "
     "see whether the service runs and can be reached",
     may_retry};
 inline constexpr ErrorText<rolled_back, 1> answer_not_kept{
     "VOW-5022",
     "'{}' was served before, and its answer was too long to be kept for a repetition of the request",
-    "run the transaction again; or let the service answer less than 64 KiB", may_retry};
+    "let the service answer less than 64 KiB", may_retry};
 // The answer to the first request may be lost for good, so its work is undone instead of waiting for it.
 inline constexpr ErrorText<rolled_back, 2> served_elsewhere{
     "VOW-5024", "'{}' was served before, by another process: {}",
-    "run the transaction again; if it happens often, let the requests of one transaction come to the same "
+    "if it happens often, let the requests of one transaction come to the same "
     "process",
     may_retry};
 inline constexpr ErrorText<rolled_back, 1> being_served{
     "VOW-5025", "'{}' is still being served for an earlier request of the same call",
-    "run the transaction again; see what the first request waits for", may_retry};
+    "see what the first request waits for", may_retry};
 
 // --- of rows
 
 [[nodiscard]] std::string row_named(const row_request& about);
 
 inline constexpr ErrorText<conflict, 3> row_changed{
-    "VOW-5026", "{} in {} does not have version {}: another transaction has changed it",
-    "run the work again with what the row holds now", may_retry};
-inline constexpr ErrorText<rolled_back, 3> row_held{
-    "VOW-5027", "{} in {} could not be locked: {}",
-    "run the transaction again; if it happens often, see what holds the row for so long", may_retry};
+    "VOW-5026", "{} in {} does not have version {}: another transaction has changed it", "read the row again",
+    may_retry};
+inline constexpr ErrorText<rolled_back, 3> row_held{"VOW-5027", "{} in {} could not be locked: {}",
+                                                    "if it happens often, see what holds the row for so long",
+                                                    may_retry};
 inline constexpr ErrorText<misuse, 1> no_rows{"VOW-5028",
                                               "a row of {} was to be locked in a database that has no rows",
                                               "lock rows in PostgreSQL, MariaDB, MySQL and SQLite"};
@@ -114,17 +121,17 @@ inline constexpr ErrorText<error, 1> action_unknown{
     is_unknown_for_now};
 inline constexpr ErrorText<error> attempted_before{
     "VOW-5012", "branch {branch} was attempted before, as {name}: this is a repetition of the request",
-    "wait for the answer to the first one, or run the transaction again", may_retry};
-inline constexpr ErrorText<rolled_back> cancelled_before{
-    "VOW-5013", "branch {branch} was cancelled before it was done",
-    "its transaction is rolled back; run it again", may_retry};
+    "the first request may still succeed", may_retry};
+inline constexpr ErrorText<rolled_back> cancelled_before{"VOW-5013",
+                                                         "branch {branch} was cancelled before it was done",
+                                                         "its transaction is rolled back", may_retry};
 inline constexpr ErrorText<error> committed_before{
     "VOW-5014",
     "branch {branch} is committed already: this is a repetition of the request, which came too late",
     "nothing is to be done: the first request did the work", is_committed_already};
 inline constexpr ErrorText<rolled_back, 1> too_late_for_database{
     "VOW-5015", "{name} cannot {}: by the database's clock, its transaction's deadline is past",
-    "run the transaction again with a longer timeout; if it should not have been past, compare the clocks of "
+    "raise run_options::timeout; if it should not have been past, compare the clocks of "
     "the database and of the coordinator",
     may_retry};
 inline constexpr ErrorText<error, 1> cannot_commit{
@@ -138,7 +145,7 @@ inline constexpr ErrorText<error> cannot_roll_back{
 inline constexpr ErrorText<rolled_back, 1> attempt_in_doubt{
     "VOW-5019",
     "branch {branch} is given up, since whether its local transaction is committed is not known: {}",
-    "run the transaction again; what there is of the branch is undone, at the latest when its deadline is "
+    "what there is of the branch is undone, at the latest when its deadline is "
     "past",
     may_retry};
 
@@ -196,7 +203,6 @@ inline constexpr ErrorText<lock_lost, 2> lock_is_lost{
     "VOW-5043", "the lock '{}' is lost: {}",
     "take the lock anew, and read again whatever was read under the old one"};
 inline constexpr ErrorText<rolled_back, 1> lock_without_transaction{
-    "VOW-5044", "the transaction ended, or lost its lease, while it asked for the lock '{}'", "run it again",
-    may_retry};
+    "VOW-5044", "the transaction ended, or lost its lease, while it asked for the lock '{}'", "", may_retry};
 
 }  // namespace vow::sdk

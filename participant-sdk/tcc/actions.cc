@@ -102,7 +102,7 @@ void Actions::attempt(const known_action& what, const preparation& as, std::stri
     if (!was_done || why.outcome() != outcome::unknown) throw;
     // Nobody will vote for this branch, so it is certain to be rolled back.
     undo_now_or_later(as);
-    throw attempt_in_doubt(as, why.what());
+    throw attempt_in_doubt(as, without_retry_advice(why));
   }
 }
 

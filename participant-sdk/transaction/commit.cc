@@ -24,7 +24,7 @@ void run_afterwards(const Runtime& runtime, const Afterwards& of, bool is_commit
       work();
       continue;
     } catch (const std::exception& why) {
-      problem = why.what();
+      problem = without_retry_advice(why);
     } catch (...) {
       if (runtime.is_dead()) throw;  // a test has ended the client
       problem = "what it threw is no std::exception";
@@ -294,7 +294,7 @@ void transaction::finish(bool committed) {
       end(one, committed);
     } catch (const std::exception& problem) {
       core_.log(log_level::warning, fmt::format("{} of {} could not be ended now and will be later: {}",
-                                                one.resource, xid_, problem.what()));
+                                                one.resource, xid_, without_retry_advice(problem)));
       core_.phase_two().release(*one.held);
     }
     one.held.reset();
@@ -329,8 +329,8 @@ void transaction::rollback() {
         one.at_work()->rollback();
       }
     } catch (const std::exception& problem) {
-      core_.log(log_level::warning,
-                fmt::format("{} of {} could not be rolled back now: {}", one.resource, xid_, problem.what()));
+      core_.log(log_level::warning, fmt::format("{} of {} could not be rolled back now: {}", one.resource,
+                                                xid_, without_retry_advice(problem)));
       if (one.held) core_.phase_two().release(*one.held);
     }
     if (!one.held && one.at_work() != nullptr) one.at_work()->has_ended(false);
@@ -344,7 +344,8 @@ void transaction::rollback() {
   try {
     (void)undo_at_coordinator();
   } catch (const std::exception& problem) {
-    core_.log(log_level::warning, fmt::format("{} is left to its deadline: {}", xid_, problem.what()));
+    core_.log(log_level::warning,
+              fmt::format("{} is left to its deadline: {}", xid_, without_retry_advice(problem)));
   }
 }
 

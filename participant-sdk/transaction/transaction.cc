@@ -225,11 +225,11 @@ std::exception_ptr transaction::undo(std::exception_ptr thrown) {
     if (state_ == State::working) stay();
     std::rethrow_exception(thrown);
   } catch (const error& said) {
-    why_undone_ = said.what();
+    why_undone_ = without_retry_advice(said);
     why = std::current_exception();
   } catch (const std::exception& said) {
-    why_undone_ = said.what();
-    if (is_transient(said)) why = std::make_exception_ptr(transient(xid_, name_, said.what()));
+    why_undone_ = without_retry_advice(said);
+    if (is_transient(said)) why = std::make_exception_ptr(transient(xid_, name_, without_retry_advice(said)));
   } catch (...) {
     // Only the program knows it.
   }
@@ -293,8 +293,8 @@ bool transaction::ask(branch& in, const std::string& resource, const row_request
     const WatchedWork::Asking asking(*work_, about);
     return in.ask(about);
   } catch (const sql::failure& why) {
-    if (!in.is_transient(why)) throw row_refused(xid_, row_named(about), resource, why.what());
-    throw row_held(xid_, row_named(about), resource, why.what());
+    if (!in.is_transient(why)) throw row_refused(xid_, row_named(about), resource, without_retry_advice(why));
+    throw row_held(xid_, row_named(about), resource, without_retry_advice(why));
   }
 }
 

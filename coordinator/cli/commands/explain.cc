@@ -18,7 +18,7 @@ JsonObject as_object(const Explanation& entry) {
   object.set("name", std::string(entry.name));
   object.set("meaning", std::string(entry.meaning));
   object.set("why", std::string(entry.why));
-  object.set("todo", std::string(entry.todo));
+  object.set("todo", entry.advice());
   return object;
 }
 
@@ -54,7 +54,7 @@ Exit explain(const Context& context, const std::string& code) {
     context.out << pretty(as_object(entry));
   } else {
     fmt::print(context.out, "{} {}\n{}\n\nWhy: {}\n\nWhat to do: {}\n", entry.code, entry.name, entry.meaning,
-               entry.why, entry.todo);
+               entry.why, entry.advice());
   }
   return Exit::ok;
 }

@@ -28,6 +28,14 @@ const Explanation* find_explanation(std::string_view code_or_name) {
   return nullptr;
 }
 
+std::string Explanation::advice() const {
+  if (!retryable) return std::string(todo);
+  return std::string(todo) +
+         " Run the transaction again only if the application received this error with the outcome "
+         "`rolled_back`. If it "
+         "is reported from phase two, recovery or a saga step, do not: Vow retries automatically.";
+}
+
 std::string code_of(txn::Verdict verdict) {
   return code_if_explained(fmt::format("VOW-20{:02}", static_cast<int>(verdict)));
 }

@@ -28,6 +28,12 @@ struct Explanation {
   std::string_view meaning;
   std::string_view why;
   std::string_view todo;
+  // True if a transaction that fails with this code may be rerun. `todo` must not say so itself, because the same code
+  // can be reported for a committed transaction.
+  bool retryable = false;
+
+  // Returns `todo`, followed by the conditions for a rerun if the code is retryable.
+  [[nodiscard]] std::string advice() const;
 };
 
 // In ascending order of codes.

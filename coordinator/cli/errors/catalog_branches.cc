@@ -9,10 +9,10 @@ constexpr std::string_view work = "Work in a participant's database";
 const Explanation branch_entries[] = {
     {work, "VOW-5210", "no PostgreSQL connection free", "No connection to PostgreSQL was free in time.",
      "More transactions are at work at once than options::connections_max allows.",
-     "Raise it, or run fewer at a time. The transaction can be run again."},
+     "Raise the limit, or run fewer transactions concurrently.", true},
     {work, "VOW-5211", "PostgreSQL not reached", "Connecting to PostgreSQL failed.",
      "The server is down, full or out of reach, or the connection string is wrong.",
-     "The message has the server's words. The transaction can be run again."},
+     "See the server's error in the message.", true},
     {work, "VOW-5212", "PostgreSQL branch at work",
      "Another request works on this branch in PostgreSQL at this moment.",
      "A request was repeated while its first delivery was still working.",
@@ -29,12 +29,11 @@ const Explanation branch_entries[] = {
      "PostgreSQL's room for prepared transactions is used up; the work is rolled back.",
      "max_prepared_transactions is less than what is at work at once, or prepared transactions were left "
      "behind.",
-     "Raise it at least to max_connections, and restart the server; look into pg_prepared_xacts. The "
-     "transaction can be run again."},
+     "Raise it to at least max_connections and restart the server; check pg_prepared_xacts.", true},
     {work, "VOW-5216", "PostgreSQL did not prepare",
      "Preparing in PostgreSQL failed, and the work is rolled back.",
      "One of its statements failed, or a deferred constraint, or it conflicts with another transaction.",
-     "The message has the server's words. Correct what they name, or run the transaction again."},
+     "Fix the problem that the server's error names.", true},
     {work, "VOW-5217", "PostgreSQL work ended itself",
      "The branch has no transaction in PostgreSQL any more.",
      "Its work ran COMMIT, ROLLBACK or PREPARE TRANSACTION by itself.",
@@ -42,13 +41,13 @@ const Explanation branch_entries[] = {
     {work, "VOW-5218", "PostgreSQL connection lost",
      "The connection to PostgreSQL was lost, or the statement cancelled, before the branch was prepared. Its "
      "work is rolled back.",
-     "The server or the network failed, or somebody cancelled it.", "Run the transaction again."},
+     "The server or the network failed, or somebody cancelled it.", "Check the server's log and the network.",
+     true},
     {work, "VOW-5219", "PostgreSQL prepare in doubt",
      "The connection to PostgreSQL was lost while the branch was being prepared, and it could not be found "
      "out in time whether it is prepared.",
      "The server did not answer for options::doubt_timeout, or another server answers now.",
-     "Run the transaction again: the branch has not voted, so it is rolled back. Until recovery has done so, "
-     "its locks may be held."},
+     "Nothing: the branch has not voted, so recovery rolls it back. Until then it may hold locks.", true},
     {work, "VOW-5220", "PostgreSQL branch not begun",
      "Beginning a branch in PostgreSQL failed; nothing was done yet.", "The server refused.",
      "The message has the server's words."},
@@ -76,7 +75,7 @@ const Explanation branch_entries[] = {
     {work, "VOW-5225", "PostgreSQL action not done",
      "The local transaction of an action failed in PostgreSQL. It had no effect.",
      "A deadlock, a lock that was not given in time, a lost connection or a server without room.",
-     "Run the transaction again. If a branch was being ended, Vow tries again by itself."},
+     "See the server's error in the message.", true},
     {work, "VOW-5226", "PostgreSQL commit in doubt",
      "The connection was lost during the COMMIT of an action's local transaction.",
      "The server or the network failed at that moment.",
@@ -84,8 +83,7 @@ const Explanation branch_entries[] = {
     {work, "VOW-5227", "PostgreSQL commit too late",
      "The only branch of a transaction was to be committed in PostgreSQL after the deadline.",
      "The transaction took too long, or the clocks of the database and of the coordinator differ.",
-     "Give it more time (run_options::timeout), and compare the clocks. It is rolled back and can be run "
-     "again."},
+     "Raise run_options::timeout, and compare the clocks.", true},
     {work, "VOW-5228", "PostgreSQL commit not known",
      "The connection was lost during a COMMIT in PostgreSQL, and its outcome could not be found out in time.",
      "The server failed at that moment and is not back yet. The branch was the only one of its transaction, "
@@ -96,27 +94,27 @@ const Explanation branch_entries[] = {
     {work, "VOW-5230", "MySQL connection lost",
      "The connection to MariaDB or MySQL was lost, or could not be made.",
      "The server or the network failed, or a statement took too long.",
-     "Run the transaction again. If it is frequent, look at the server's log and at the network."},
+     "Check the server's log and the network.", true},
     {work, "VOW-5231", "MySQL lock wait",
      "Another transaction holds a row in MariaDB or MySQL for longer than this one may wait.",
      "Long transactions use the same row. options::lock_wait limits the wait.",
-     "Run the transaction again. If it is frequent, shorten the transactions that use this row."},
+     "If it is frequent, shorten the transactions that use this row.", true},
     {work, "VOW-5232", "MySQL deadlock",
      "MariaDB or MySQL chose this transaction to end a deadlock, and rolled its work back.",
-     "Two transactions take the same rows in different order.",
-     "Run the transaction again. Taking rows in the same order everywhere avoids it."},
+     "Two transactions take the same rows in different order.", "Lock rows in the same order everywhere.",
+     true},
     {work, "VOW-5233", "MySQL rolled back", "MariaDB or MySQL has rolled the branch back by itself.",
-     "Usually because of a deadlock, which an earlier statement reported.", "Run the transaction again."},
+     "Usually because of a deadlock, which an earlier statement reported.",
+     "See the error of the earlier statement.", true},
     {work, "VOW-5234", "MySQL has no connection left",
      "The MariaDB or MySQL server gives no more connections.",
      "All programs together, or this user, have as many as the server allows.",
-     "Raise max_connections of the server, or lower options::connections_max. The transaction can be run "
-     "again."},
+     "Raise max_connections of the server, or lower options::connections_max.", true},
     {work, "VOW-5235", "no MySQL connection free",
      "All connections of the resource to MariaDB or MySQL are in use.",
      "More branches are at work than options::connections_max; each holds its connection until its "
      "transaction is ended.",
-     "Run the transaction again; raise connections_max if it is frequent."},
+     "Raise connections_max if it is frequent.", true},
     {work, "VOW-5236", "MySQL session holds it",
      "A session of MariaDB or MySQL holds the prepared branch, and nobody else can end it until that session "
      "closes.",
@@ -136,7 +134,7 @@ const Explanation branch_entries[] = {
      "The connection to MariaDB or MySQL was lost during XA PREPARE, and it could not be found out whether "
      "the branch is prepared.",
      "The server did not answer in time, or another one answers now.",
-     "Run the transaction again. What may be left of this one is rolled back once the server answers."},
+     "Nothing: the branch is rolled back once the server responds.", true},
     {work, "VOW-5240", "MySQL statement not in a branch",
      "MariaDB or MySQL refused a statement that would end the transaction or begin another.",
      "Schema changes, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and the like cannot be part of a branch.",
@@ -165,7 +163,7 @@ const Explanation branch_entries[] = {
      "Run statements before the transaction ends, and end it once."},
     {work, "VOW-5248", "MySQL branch there already",
      "This branch is prepared in MariaDB or MySQL already, or being worked on by another session.",
-     "A request was repeated.", "Wait for the answer to the first one, or run the transaction again."},
+     "A request was repeated.", "Wait for the response to the first request.", true},
     {work, "VOW-5249", "MySQL refused", "MariaDB or MySQL refused a statement.",
      "A constraint, a mistake in the statement, or anything else that has no code of its own.",
      "The message has the server's number and words."},
@@ -174,12 +172,13 @@ const Explanation branch_entries[] = {
      "No write to the SQLite database could begin in time. Other programs get this code from the guard "
      "triggers (vow_guard_...), while a branch is prepared.",
      "A branch is prepared there and waits for its outcome, or another branch or program writes.",
-     "Run the transaction again. If it fails repeatedly, the message and the table vow_branch name the "
-     "prepared branch, and `vow tx show` says what its transaction waits for."},
+     "If it persists, the message and the table vow_branch name the prepared branch, and `vow tx show` says "
+     "what its transaction waits for.",
+     true},
     {work, "VOW-5251", "SQLite did not prepare",
      "The branch could not be prepared in SQLite, and its work is rolled back.",
      "The disk is full or failing, or SQLite refused to store the prepared changes.",
-     "Correct what the message names, and run the transaction again."},
+     "Fix the problem that the message names.", true},
     {work, "VOW-5252", "SQLite statement failed", "A statement in a SQLite branch failed. It had no effect.",
      "A constraint, or a mistake in the statement.", "The transaction can continue or be rolled back."},
     {work, "VOW-5253", "SQLite foreign keys",
@@ -197,7 +196,7 @@ const Explanation branch_entries[] = {
     {work, "VOW-5257", "SQLite branch past its deadline",
      "A branch in SQLite cannot begin, since its transaction's deadline is past.",
      "The transaction took too long, or the clocks of this machine and of the coordinator differ.",
-     "Run it again with a longer timeout; compare the clocks."},
+     "Raise run_options::timeout, and compare the clocks.", true},
     {work, "VOW-5258", "SQLite knows no such branch",
      "A branch is to be committed, but SQLite has no record of it.",
      "It was committed so long ago that its row is cleaned away, or the file was replaced or restored from a "
@@ -217,7 +216,7 @@ const Explanation branch_entries[] = {
      "Keep the file and report it."},
     {work, "VOW-5262", "SQLite rolled back", "SQLite has rolled back the work of the branch by itself.",
      "A statement or trigger failed with ROLLBACK as its conflict clause, or there was no room.",
-     "Use ABORT in its place, which undoes the statement alone, or make room; run the transaction again."},
+     "Use ABORT instead, which undoes only the statement, or free disk space.", true},
     {work, "VOW-5263", "SQLite branch not ended yet",
      "A prepared branch could not be ended in SQLite now, or those that are prepared could not be listed.",
      "Another branch or program writes to the database, or SQLite failed.",
@@ -233,9 +232,7 @@ const Explanation branch_entries[] = {
      "them in another file."},
     {work, "VOW-5266", "SQLite action not done",
      "The local transaction of an action's step failed in SQLite. It had no effect.",
-     "The message has SQLite's words.",
-     "Correct what they name, and run the transaction again. If a branch was being ended, Vow tries again by "
-     "itself."},
+     "The message has SQLite's words.", "Fix the problem that the message names.", true},
     {work, "VOW-5267", "SQLite commit in doubt",
      "COMMIT of an action's local transaction failed in SQLite, and it is not known whether the changes are "
      "on the disk.",
@@ -244,8 +241,7 @@ const Explanation branch_entries[] = {
     {work, "VOW-5268", "SQLite commit too late",
      "The only branch of a transaction was to be committed in SQLite after the deadline.",
      "The transaction took too long, or the clocks of this machine and of the coordinator differ.",
-     "Give it more time (run_options::timeout), and compare the clocks. It is rolled back and can be run "
-     "again."},
+     "Raise run_options::timeout, and compare the clocks.", true},
     {work, "VOW-5269", "SQLite commit not known",
      "COMMIT of a transaction's only branch failed in SQLite, and it is not known whether the changes are on "
      "the disk.",
@@ -268,8 +264,7 @@ const Explanation branch_entries[] = {
     {work, "VOW-5272", "MySQL commit too late",
      "The only branch of a transaction was to be committed in MariaDB or MySQL after the deadline.",
      "The transaction took too long, or the clocks of the database and of the coordinator differ.",
-     "Give it more time (run_options::timeout), and compare the clocks. It is rolled back and can be run "
-     "again."},
+     "Raise run_options::timeout, and compare the clocks.", true},
     {work, "VOW-5273", "MySQL commit not known",
      "The connection was lost during an XA COMMIT in MariaDB or MySQL, and its outcome could not be found "
      "out in time.",

@@ -59,14 +59,9 @@ std::string age_of(const PreparedBranch& branch, std::uint64_t now_ms) {
 }
 
 std::string words_of(const std::exception& why) {
-  std::string text = cleaned(why.what());
   const auto* known = dynamic_cast<const error*>(&why);
-  if (known == nullptr) return text;
-  const std::string before = known->code() + ": ";
-  const std::string after = "; " + cleaned(known->hint());
-  if (text.starts_with(before)) text.erase(0, before.size());
-  if (text.ends_with(after)) text.resize(text.size() - after.size());
-  return text;
+  if (known == nullptr) return cleaned(why.what());
+  return cleaned(known->about().what + (known->xid().empty() ? "" : " [" + known->xid() + "]"));
 }
 
 Complaint complaint_of(const std::string& what, const ParticipantDatabase& in, const std::exception& why) {

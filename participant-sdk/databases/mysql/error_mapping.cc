@@ -47,25 +47,22 @@ struct meaning {
 meaning meaning_of(unsigned error) {
   if (is_lost(error)) {
     return {"VOW-5230", "the connection to the database was lost",
-            "run the transaction again; if it happens often, look at the server's log and at the network",
-            true};
+            "if it happens often, look at the server's log and at the network", true};
   }
   switch (error) {
     case number::lock_wait_timeout:
     case number::xa_timeout:
       return {"VOW-5231", "another transaction holds the row for longer than this one may wait",
-              "run the transaction again; if it happens often, shorten the transactions that meet there",
-              true};
+              "if it happens often, shorten the transactions that meet there", true};
     case number::changed_since_read:
-      return {"VOW-5232", "another transaction has changed a row that this one has read before",
-              "run the transaction again", true};
+      return {"VOW-5232", "another transaction has changed a row that this one has read before", "", true};
     case number::deadlock:
     case number::xa_deadlock:
       return {"VOW-5232",
               "the database chose this transaction to end a deadlock, and has rolled its work back",
-              "run the transaction again; taking rows in the same order everywhere avoids it", true};
+              "taking rows in the same order everywhere avoids it", true};
     case number::xa_rolled_back:
-      return {"VOW-5233", "the database has rolled the branch back", "run the transaction again", true};
+      return {"VOW-5233", "the database has rolled the branch back", "", true};
     case number::xa_wrong_state:
       return {"VOW-5240",
               "the statement would end the transaction, or begin another: changing tables, BEGIN, COMMIT, "

@@ -12,7 +12,7 @@ inline constexpr ErrorText<misuse, 3> wrong_engine{
     "ALTER TABLE {} ENGINE = InnoDB"};
 inline constexpr ErrorText<error, 2> none_free{
     "VOW-5235", "all {} connections of the resource are in use, and none came back in {} ms",
-    "run the transaction again; raise connections_max if it happens often. Branches hold theirs until the "
+    "raise connections_max if it happens often. Branches hold theirs until the "
     "transaction is ended",
     may_retry};
 inline constexpr ErrorText<error, 2> held_by_another{
@@ -37,7 +37,7 @@ inline constexpr ErrorText<rolled_back, 3> left_the_branch{
 inline constexpr ErrorText<error, 1> preparing_in_doubt{
     "VOW-5239",
     "the connection was lost in XA PREPARE of {name}, and nobody could say whether it is prepared ({})",
-    "run the transaction again; what may be left of this one is rolled back by itself once the server "
+    "what may be left of this one is rolled back by itself once the server "
     "answers",
     may_retry};
 inline constexpr ErrorText<misuse> no_connection{
@@ -47,7 +47,7 @@ inline constexpr ErrorText<misuse, 2> not_now{"VOW-5247", "the branch {name} is 
                                               "run statements before the transaction ends, and end it once"};
 inline constexpr ErrorText<error, 1> repeated{
     "VOW-5248", "the branch {branch} is {}: this is a repetition of the request",
-    "wait for the answer to the first one, or run the transaction again", may_retry};
+    "the first request may still succeed", may_retry};
 inline constexpr auto local_commit_in_doubt = sdk::local_commit_in_doubt.with_code("VOW-5270");
 inline constexpr ErrorText<misuse> ended_by_its_work{
     "VOW-5271",

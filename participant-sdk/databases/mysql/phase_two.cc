@@ -17,7 +17,7 @@ error not_ended(const sql::problem& said, const preparation& which, ending how) 
   return error({.code = why.code(),
                 .what = verb(how) + " of " + which.name() + " failed (" + std::to_string(said.number) + ": " +
                         said.words + "); the branch may still be prepared",
-                .hint = "it is tried again by itself; " + why.hint(),
+                .hint = "Vow retries automatically" + (why.hint().empty() ? "" : "; " + why.hint()),
                 .xid = which.xid,
                 .retryable = true,
                 .outcome = outcome::unknown});

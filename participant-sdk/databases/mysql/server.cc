@@ -49,7 +49,8 @@ std::unique_ptr<sql::connection> server::connected() const {
   } catch (const error&) {
     throw;
   } catch (const std::exception& why) {
-    throw failure({.sqlstate = {}, .words = why.what(), .connection_lost = true}, "connecting");
+    throw failure({.sqlstate = {}, .words = sdk::without_retry_advice(why), .connection_lost = true},
+                  "connecting");
   }
 }
 

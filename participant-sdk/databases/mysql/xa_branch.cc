@@ -175,7 +175,8 @@ void xa_branch::settle_alone(const preparation& recorded_as, const sql::problem&
   be_over(ending::rollback);
   const auto until = std::chrono::steady_clock::now() + from_.how().release_wait;
   const outcome came_to = record::settle_alone(*from_.records(), recorded_as, until);
-  if (came_to == outcome::unknown) throw failures::alone_in_doubt(recorded_as, why.what());
+  if (came_to == outcome::unknown)
+    throw failures::alone_in_doubt(recorded_as, sdk::without_retry_advice(why));
   if (came_to == outcome::rolled_back) throw why;
   be_over(ending::commit);
 }
@@ -218,7 +219,7 @@ ballot xa_branch::find_out_whether_prepared(const sql::problem& said) {
   } catch (const error&) {  // the branch stays doubtful
   }
   if (state_ == state::over) throw why;
-  throw failures::preparing_in_doubt(is_, why.what());
+  throw failures::preparing_in_doubt(is_, sdk::without_retry_advice(why));
 }
 
 void xa_branch::be_over(ending how) {

@@ -71,7 +71,7 @@ inline constexpr ErrorText<error, 1> connection_lost{
     "VOW-5218",
     "the connection to PostgreSQL was lost, or the statement cancelled, before {name} was prepared; its work "
     "is rolled back: {}",
-    "run the transaction again", may_retry};
+    "check the server's log and the network", may_retry};
 inline constexpr ErrorText<error, 1> preparing_in_doubt{
     "VOW-5219",
     "the connection to PostgreSQL was lost, or the statement cancelled, while {name} was being prepared, and "
@@ -100,7 +100,7 @@ inline constexpr ErrorText<error, 1> end_unknown{
 
 inline constexpr ErrorText<error, 1> not_done{
     "VOW-5225", "the local transaction of branch {branch} in PostgreSQL was not done: {}",
-    "run the transaction again; ends of branches are tried again by themselves"};
+    "the cause is in the server's message"};
 inline constexpr auto local_commit_in_doubt = sdk::local_commit_in_doubt.with_code("VOW-5226");
 inline constexpr auto too_late = sdk::too_late_for_database.with_code("VOW-5227");
 inline constexpr auto alone_in_doubt = sdk::alone_in_doubt.with_code("VOW-5228");

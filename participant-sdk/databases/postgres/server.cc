@@ -91,7 +91,7 @@ void server::end(bool commits, const preparation& which, const identity* home) {
       if (try_to_end(on, commits, which, home, problem)) return;
     } catch (const error& why) {
       if (!why.retryable()) throw;
-      problem = why.what();
+      problem = sdk::without_retry_advice(why);
     }
     if (std::chrono::steady_clock::now() >= until) throw failures::not_ended(which, verb(commits), problem);
     std::this_thread::sleep_for(retry_pause);

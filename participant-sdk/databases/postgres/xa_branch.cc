@@ -187,7 +187,7 @@ ballot xa_branch::resolve_doubt(const std::string& problem) {
       if (const auto is = is_prepared()) state_ = *is ? state::prepared : state::ended;
     } catch (const error& why) {
       if (!why.retryable()) throw;
-      last = why.what();
+      last = sdk::without_retry_advice(why);
     }
     if (state_ != state::in_doubt) break;
     if (std::chrono::steady_clock::now() >= until) throw failures::preparing_in_doubt(as_, last);

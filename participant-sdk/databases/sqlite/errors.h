@@ -41,15 +41,14 @@ inline constexpr ErrorText<misuse, 1> hook_in_the_way{
 
 inline constexpr ErrorText<rolled_back, 1> no_fence_table{
     "VOW-5045", "the table vow_fence is missing in {}, and cannot be made while a branch is at work",
-    "run the transaction again, which makes the table", may_retry};
+    "the next attempt creates the table", may_retry};
 inline constexpr ErrorText<rolled_back, 2> busy{
     "VOW-5250", "no write to {} could begin in time: {}",
-    "run the transaction again; if that goes on, `vow participants` and the table vow_branch say whose "
+    "if it persists, `vow participants` and the table vow_branch say whose "
     "branch is prepared",
     may_retry};
 inline constexpr ErrorText<rolled_back, 2> not_prepared{
-    "VOW-5251", "the branch in {} could not be prepared: {}",
-    "mend what SQLite names, and run the transaction again"};
+    "VOW-5251", "the branch in {} could not be prepared: {}", "fix the problem that SQLite reports"};
 inline constexpr ErrorText<error, 2> statement_failed{
     "VOW-5252", "a statement in {} failed: {}",
     "the transaction can go on without the statement, unless SQLite has rolled back all of it; or let it "
@@ -69,16 +68,15 @@ inline constexpr ErrorText<rolled_back, 1> rolled_back_by_sqlite{
     "VOW-5262",
     "SQLite has rolled back the work in {}: a statement or trigger failed with ROLLBACK as its conflict "
     "clause, or there was no room",
-    "use ABORT in its place, which undoes the statement alone; run the transaction again"};
+    "use ABORT in its place, which undoes the statement alone"};
 // SQLite has one writer at a time, and here it belongs to the same transaction: waiting would not help.
 inline constexpr ErrorText<misuse, 1> own_branch_in_the_way{
     "VOW-5265", "an action on {} cannot run: a branch of the same transaction has that database for itself",
     "let a transaction use its actions before the first statement of its branch in the same SQLite database, "
     "or keep them in another file"};
-inline constexpr ErrorText<error, 2> action_not_done{
-    "VOW-5266", "the local transaction of {name} in {} was not done: {}",
-    "mend what SQLite names, and run the transaction again; ends of branches are tried again by themselves",
-    may_retry};
+inline constexpr ErrorText<error, 2> action_not_done{"VOW-5266",
+                                                     "the local transaction of {name} in {} was not done: {}",
+                                                     "fix the problem that SQLite reports", may_retry};
 inline constexpr auto local_commit_in_doubt = sdk::local_commit_in_doubt.with_code("VOW-5267");
 inline constexpr auto committed_too_late = sdk::too_late_for_database.with_code("VOW-5268");
 inline constexpr auto alone_in_doubt = sdk::alone_in_doubt.with_code("VOW-5269");

@@ -95,7 +95,7 @@ class VOW_EXPORT resource {
 
   /// Its effects are outside of all databases. So it may run more than once, also after it was undone: make it, and `undo`,
   /// idempotent by branch_info::id(). If a saga turns back before it has heard of the step's end, `undo` finds nothing in
-  /// `bytes`.
+  /// `bytes`. The step and `undo` get the same id: add a suffix for `undo` before using it as another service's idempotency key.
   void saga_step(std::string of_name, hook work, hook undo = {});
   using transaction_step = std::function<void(tx& in, const branch_info& about, std::string& bytes)>;
   /// It is a whole transaction, in as many databases and services as it needs, and so is `undo`. They may be tried several

@@ -88,5 +88,32 @@ TEST(Explain, IsAskedByCodeOrByName) {
   EXPECT_EQ(find_explanation("VOW-9999"), nullptr);
 }
 
+const std::regex& rerun_advice() {
+  static const std::regex pattern("run (it|the transaction|the work) again|be run again", std::regex::icase);
+  return pattern;
+}
+
+// A saga step can be a whole transaction, so every code of the SDK can be reported for work that Vow retries.
+TEST(Explain, NoCodeOfTheSdkAdvisesARerunUnconditionally) {
+  for (const Explanation& each : explanations()) {
+    if (!each.code.starts_with("VOW-5") || each.todo.starts_with("Do not run")) continue;
+    EXPECT_FALSE(std::regex_search(std::string(each.todo), rerun_advice())) << each.code;
+  }
+  EXPECT_THAT(find_explanation("VOW-5230")->advice(),
+              ::testing::HasSubstr("phase two, recovery or a saga step, do not"));
+}
+
+TEST(Explain, NoHintOfTheSdkAdvisesARerun) {
+  const std::regex comment_or_literal_break(R"(//[^\n]*|"\s+")");
+  for (const auto& file : std::filesystem::recursive_directory_iterator("participant-sdk")) {
+    if (file.path().filename() != "errors.h" && file.path().filename() != "error_mapping.cc") continue;
+    std::ostringstream text;
+    text << std::ifstream(file.path()).rdbuf();
+    EXPECT_FALSE(
+        std::regex_search(std::regex_replace(text.str(), comment_or_literal_break, ""), rerun_advice()))
+        << file.path();
+  }
+}
+
 }  // namespace
 }  // namespace vow::cli

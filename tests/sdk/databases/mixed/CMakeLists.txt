@@ -15,3 +15,8 @@ vow_test(sdk_mixed_actions
   DEPENDS sdk_postgres sdk_mysql sdk_sqlite in_process_cluster postgres_server mysql_server
   LABELS slow)
 vow_test_runs(sdk_mixed_actions_test VOW_RESERVER reserver)
+
+vow_test(sdk_retry_advice
+  SOURCES retry_advice_test.cc
+  DEPENDS sdk_mysql sdk_sqlite in_process_cluster mysql_server
+  LABELS slow)

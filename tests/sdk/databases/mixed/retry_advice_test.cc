@@ -1,0 +1,147 @@
+// Tests that only an error of a rolled-back transaction advises a rerun. After a commit, a rerun would apply the work twice.
+#include <mutex>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "participant-sdk/support/errors.h"
+#include "tests/sdk/client/fake_resource.h"
+#include "tests/sdk/client/fixture.h"
+#include "tests/support/mysql_server.h"
+
+#include "vow/mysql.h"
+#include "vow/sqlite.h"
+
+namespace vow::sdk {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+constexpr const char* advice = "run the transaction again";
+
+// An error as adapters throw it in any phase.
+error retryable_error(const std::string& xid) { return transient(xid, "work", "a deadlock"); }
+
+class RetryAdvice : public World {
+ protected:
+  client_options logging_options() {
+    client_options all = options();
+    all.recovery_age = std::chrono::milliseconds(0);
+    all.log = [this](log_level, std::string_view message) {
+      const std::lock_guard lock(mutex_);
+      log_.append(message).append("\n");
+    };
+    return all;
+  }
+  std::string log() {
+    const std::lock_guard lock(mutex_);
+    return log_;
+  }
+  // Returns the branch errors that the console and the command line show, once there are any.
+  std::string reported_errors(const std::string& xid) {
+    std::string errors;
+    EXPECT_TRUE(eventually([&] {
+      cell_.on_loop([&](services::Coordinator& coordinator) {
+        const auto info = coordinator.show(*txn::parse_xid(xid)).value();
+        for (const auto& branch : info.branches) errors += branch.last_error;
+      });
+      return !errors.empty();
+    }));
+    return errors;
+  }
+
+  std::mutex mutex_;
+  std::string log_;
+  Shelf shelf_{Shelf::Ages::as_they_are};
+  client client_{logging_options()};
+};
+
+TEST(RetryAdviceInMessages, DependsOnTheOutcome) {
+  error::facts facts = retryable_error("x").about();
+  EXPECT_THAT(error(facts).what(), HasSubstr(advice));
+  EXPECT_THAT(without_retry_advice(error(facts)), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
+  for (const outcome each : {outcome::committed, outcome::unknown}) {
+    facts.outcome = each;
+    EXPECT_THAT(error(facts).what(), Not(HasSubstr(advice)));
+  }
+}
+
+TEST_F(RetryAdvice, IsAbsentWhenMariaDbIsDownInPhaseTwo) {
+  testing::MysqlServer server;
+  mysql::parameters where;
+  where.socket = server.socket();
+  where.user = "root";
+  where.database = server.new_database();
+  mysql::resource payments(client_, "payments", mysql::connect_to(where));
+  const auto query = [&](const std::string& sql) {
+    const std::unique_ptr<MYSQL, void (*)(MYSQL*)> connection(server.connect(where.database), mysql_close);
+    return mysql::run(connection.get(), sql);
+  };
+  query("CREATE TABLE charge (id INT PRIMARY KEY) ENGINE=InnoDB");
+  // Hooks are prepared last, so the server dies between its prepare and the decision.
+  sqlite::resource records(client_, "records", directory_.path() + "/records.db");
+  const hook nothing = [](const branch_info&, std::string&) {};
+  const action kill = records.hooks(
+      "kill", [&](const branch_info&, std::string&) { server.kill(); }, nothing, nothing);
+
+  const std::string xid = client_.run("charge", [&](tx& in) {
+    mysql::run(payments.enlist(in), "INSERT INTO charge VALUES (1)");
+    kill(in);
+    return in.xid();
+  });
+  EXPECT_THAT(reported_errors(xid), AllOf(HasSubstr("VOW-5230"), Not(HasSubstr(advice))));
+  server.start();
+  EXPECT_TRUE(eventually([&] { return query("SELECT id FROM charge").size() == 1; }));
+  EXPECT_THAT(log(), AllOf(HasSubstr("VOW-5230"), Not(HasSubstr(advice))));
+}
+
+TEST_F(RetryAdvice, IsAbsentFromPhaseTwoAndRecoveryOfAnyAdapter) {
+  ShelfResource stock(client_, "stock", shelf_);
+  ShelfResource spares(client_, "spares", shelf_);
+  shelf_.fails([](Shelf::Step step, const std::string& name) {
+    if (step == Shelf::Step::commit) throw retryable_error(name);
+  });
+  const std::string xid = client_.run("order", [&](tx& in) {
+    stock.in(in).add("tea", 1);
+    spares.in(in).add("cups", 1);
+    return in.xid();
+  });
+  EXPECT_THAT(reported_errors(xid), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
+  EXPECT_TRUE(eventually([&] { return log().find("could not be ended: ") != std::string::npos; }));
+  EXPECT_THAT(log(), Not(HasSubstr(advice)));
+}
+
+TEST_F(RetryAdvice, IsAbsentFromTheCommitOfAnAction) {
+  sqlite::resource records(client_, "records", directory_.path() + "/records.db");
+  const hook nothing = [](const branch_info&, std::string&) {};
+  const hook fail = [](const branch_info& branch, std::string&) { throw retryable_error(branch.xid); };
+  const action send = records.hooks("send", nothing, fail, nothing);
+  const std::string xid = client_.run("notify", [&](tx& in) {
+    send(in);
+    return in.xid();
+  });
+  EXPECT_THAT(reported_errors(xid), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
+  EXPECT_THAT(log(), Not(HasSubstr(advice)));
+}
+
+TEST_F(RetryAdvice, IsAbsentFromSagaSteps) {
+  resource mails(client_, "mails");
+  mails.saga_step("send", [](const branch_info& step, std::string&) { throw retryable_error(step.xid); });
+  const std::string xid = client_.run("notify", [](tx& in) {
+    in.then(R"({"name": "news", "steps": [{"name": "send", "call": "mails/send", "pivot": true}]})");
+    return in.xid();
+  });
+  std::string status;
+  EXPECT_TRUE(eventually([&] {
+    cell_.on_loop([&](services::Coordinator& coordinator) {
+      status = coordinator.show(sagas::SagaId{*txn::parse_xid(xid), 0}).value().waiting_for;
+    });
+    return status.find("a deadlock") != std::string::npos;
+  }));
+  EXPECT_THAT(status + log(), Not(HasSubstr(advice)));
+}
+
+}  // namespace
+}  // namespace vow::sdk
