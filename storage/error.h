@@ -26,8 +26,8 @@ inline constexpr const char* advice_for_files =
     "as many files are open as may be, connections among them: raise the limit (LimitNOFILE, ulimit -n)";
 
 inline constexpr const char* advice_for_damage =
-    ". Keep the directory. A member of several nodes is replaced by a new one; a cell of one is restored "
-    "from a copy: "
+    ". Keep the directory. A member of several nodes is replaced by a new one; never start a node from a "
+    "copy of its data: "
     "`vow explain VOW-1008`";
 
 struct Error {

@@ -43,13 +43,14 @@ const Explanation entries[] = {
     {starting, "VOW-1008", "damaged store", "Data on the disk is damaged or missing.",
      "A checksum does not match, or acknowledged writes are missing. The disk may be failing, or a file was "
      "copied or truncated. Starting anyway could lose commits that were acknowledged.",
-     "Keep the directory. If the cell has other members, they have the same data: remove this member, start "
-     "a node with an empty directory and cluster.join = true, and add it. If the cell has only this node, "
-     "start it from a copy of the whole directory that was made while the node was stopped. Decisions that "
-     "are newer than the copy are lost. So first, with the node still down, list what the databases hold "
-     "prepared (`vow doctor --orphans --offline`). If one of them has committed a transaction, "
-     "commit its other branches by hand. Without a copy, end all prepared branches in this way. Then start "
-     "with an empty directory, which begins a new cell."},
+     "Keep the directory. If the cluster has other members, they have the same data: remove this member, "
+     "start a node with an empty directory and cluster.join = true, and add it. A single-node cluster has no "
+     "safe restore yet. Never start it from an earlier copy of its directory: it would report commits that "
+     "are newer than the copy as rolled back, and participants would roll back their prepared branches. With "
+     "the node still down, list the prepared branches (`vow doctor --orphans --offline`) and finish "
+     "each manually: commit it if another database has committed its transaction or the application was told "
+     "that it committed, and otherwise roll it back. Then start with an empty directory, which bootstraps a "
+     "new cluster. Running sagas and locks are lost."},
     {starting, "VOW-1009", "store of a newer version", "The disk was last written by a newer version of Vow.",
      "An older program cannot read the newer records, and must not ignore them.",
      "Start the newer version on this directory."},

@@ -57,7 +57,7 @@ class SqliteLog : public ::testing::Test {
     const Error& error = opened.error();
     if (error.fault == Fault::damaged) {
       EXPECT_THAT(error.what, ::testing::HasSubstr("Keep the directory"));
-      EXPECT_THAT(error.what, ::testing::HasSubstr("a cell of one is restored from a copy"));
+      EXPECT_THAT(error.what, ::testing::HasSubstr("never start a node from a copy of its data"));
     }
     return error.fault;
   }
