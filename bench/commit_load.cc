@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "bench/options.h"
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/channel.h"
 
 namespace vow::bench {
 namespace {
@@ -287,8 +287,9 @@ Latencies PipelinedCommits::at_rate(double per_second, std::chrono::milliseconds
 
 struct SynchronousCommit::Parts {
   explicit Parts(std::uint16_t port)
-      : channel({.port = port}), client(channel), minter(open_session(client)) {}
-  rpc::BlockingChannel channel;
+      : channel(reactor, {.port = port}), client(channel), minter(open_session(client)) {}
+  rpc::Reactor reactor{"vow-bench-sync"};
+  rpc::Channel channel;
   rpc::Client client;
   Minter minter;
 };

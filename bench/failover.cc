@@ -16,7 +16,7 @@
 #include "bench/measure.h"
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
 
 namespace vow::bench {
@@ -52,7 +52,7 @@ class Session {
   // False if nobody leads now; tried again a little later.
   bool open() {
     for (std::size_t tried = 0; tried < nodes; ++tried, at_ = (at_ + 1) % nodes) {
-      channel_.emplace(rpc::BlockingChannelOptions{.port = processes_.client_port(at_)});
+      channel_.emplace(reactor_, rpc::ChannelOptions{.port = processes_.client_port(at_)});
       client_.emplace(*channel_);
       const auto opened = client_->open_session(request_, answer_timeout);
       if (!opened) continue;
@@ -73,7 +73,8 @@ class Session {
  private:
   const Processes& processes_;
   const wire::OpenSession request_;
-  std::optional<rpc::BlockingChannel> channel_;
+  rpc::Reactor reactor_;
+  std::optional<rpc::Channel> channel_;
   std::optional<rpc::Client> client_;
   std::optional<Minter> minter_;
   std::size_t at_ = 0;

@@ -18,7 +18,7 @@
 #include "bench/processes.h"
 #include "coordinator/cluster/peers/codec.h"
 #include "coordinator/common/base/random.h"
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
 #include "tests/common/rpc/frames.h"
 #include "tests/common/rpc/raw_socket.h"
@@ -62,7 +62,7 @@ struct Victim {
 class Caller {
  public:
   explicit Caller(const Victim& at, const std::vector<std::string>& serves = {})
-      : channel_({.port = at.client_port()}), client(channel_) {
+      : channel_(reactor_, {.port = at.client_port()}), client(channel_) {
     wire::OpenSession request;
     request.process = "hostile";
     for (const std::string& resource : serves) request.serves.emplace_back().resource = resource;
@@ -70,7 +70,8 @@ class Caller {
   }
 
  private:
-  rpc::BlockingChannel channel_;
+  rpc::Reactor reactor_;
+  rpc::Channel channel_;
 
  public:
   rpc::Client client;

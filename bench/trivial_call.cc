@@ -23,7 +23,7 @@
 #include "bench/options.h"
 #include "coordinator/api/thrift/handler.h"
 #include "coordinator/common/net/server.h"
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/channel.h"
 #include "tests/support/scripted_coordinator.h"
 
 namespace vow::bench {
@@ -113,8 +113,9 @@ void run(const Options& options) {
   PipelinedEcho echoes(echo.port(), options, frame);
   const Comparison pipelined = compare_for(options.seconds / 3, pings.load(), echoes.load());
 
+  rpc::Reactor reactor("vow-bench-sync");
   Synchronous sync_pings(each(options.clients, [&] {
-    const auto channel = std::make_shared<rpc::BlockingChannel>(rpc::BlockingChannelOptions{.port = *port});
+    const auto channel = std::make_shared<rpc::Channel>(reactor, rpc::ChannelOptions{.port = *port});
     return [channel] {
       if (!rpc::Client(*channel).ping({}, call_timeout).ok()) bench::stop("a call failed");
     };

@@ -45,7 +45,7 @@ if(VOW_SANITIZE_ADDRESS)
   target_compile_options(vow_thrift_client PUBLIC -fno-sanitize=enum)
 endif()
 if(VOW_BUILD_COORDINATOR)
-  vow_thrift(peer moveable_types,cob_style Peer.cpp peer_types.cpp)
+  vow_thrift(peer moveable_types Peer.cpp peer_types.cpp)
 
   # Stored records need no generated structs, only a header that declares their fields.
   set(records ${PROJECT_BINARY_DIR}/generated/thrift/gen/records)

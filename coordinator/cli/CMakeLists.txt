@@ -17,7 +17,7 @@ vow_library(cli
     config/config.cc config/config_file.cc config/config_keys.cc docs_generator.cc
     errors/catalog.cc errors/catalog_branches.cc errors/catalog_coordinator.cc errors/catalog_databases.cc
     errors/did_you_mean.cc errors/error.cc
-    format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc
+    format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc client/addresses.cc
   DEPENDS calls service_types history rpc_client txn
   LINKS CLI11::CLI11 tomlplusplus::tomlplusplus Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)

@@ -113,8 +113,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::listen_to_peers() {
   options.port = config.peer.listen.port;
   options.descriptors_max = share_open_files(open_files_max()).peers;
   options.log = say(LogLevel::warning);
-  peer_server =
-      std::make_unique<net::Server>(options, std::make_shared<wire::peer::PeerAsyncProcessor>(peer_service));
+  peer_server = std::make_unique<net::Server>(options, peer_service);
   const auto port = peer_server->start();
   if (!port) return port.error();
   own.peer = with_port(config.peer.advertise, *port);
@@ -258,10 +257,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::open_doors() {
   options.descriptors_max = files.clients;
   options.log = say(LogLevel::warning);
   const rpc::HandlerOptions handler_options{
-      .limits = {.string_bytes_max = options.string_bytes_max,
-                 .container_elements_max = options.container_elements_max},
-      .takes_operator_acts = config.client.operators,
-      .on_operator_act = say(LogLevel::info)};
+      .limits = {}, .takes_operator_acts = config.client.operators, .on_operator_act = say(LogLevel::info)};
   client_server = std::make_unique<net::Server>(
       options, std::make_shared<rpc::Handler>(handler_options, *loop, options.io_threads));
   const auto client_port = client_server->start();

@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
 #include "coordinator/common/types/xid.h"
 #include "tests/support/in_process_cluster.h"
@@ -74,16 +74,11 @@ class CellOfTests {
   }
 
  private:
-  [[nodiscard]] rpc::BlockingChannelOptions there() {
-    rpc::BlockingChannelOptions options;
-    options.port = cell_.leader_port();
-    return options;
-  }
-
   static constexpr rpc::CallTimeout call_max{10'000};
   const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::In::memory};
   vow::testing::CellInProcess cell_{1, directory_.path()};
-  rpc::BlockingChannel channel_{there()};
+  rpc::Reactor reactor_;
+  rpc::Channel channel_{reactor_, {.port = cell_.leader_port()}};
   rpc::Client client_{channel_};
   std::uint64_t nonce_ = 100;
 };

@@ -11,8 +11,9 @@
 #include <Poco/URI.h>
 #include <fmt/format.h>
 
+#include "coordinator/cli/client/addresses.h"
 #include "coordinator/cli/errors/catalog.h"
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
 
 namespace vow::cli {
@@ -150,11 +151,19 @@ void Client::detect_protocol(NodeAddress& address) const {
 Result<Endpoint, std::string> Client::resolve_http(NodeAddress& address) const {
   detect_protocol(address);
   if (address.protocol != NodeAddress::Protocol::client) return address.http();
-  rpc::BlockingChannel channel({.host = address.host, .port = address.client().port});
-  const auto cluster = rpc::Client(channel).show_cluster({}, options_.connect_timeout);
-  if (!cluster) return Failure{cluster.error().text()};
-  if (const auto http = own_address(*cluster, &wire::Member::http, address.host)) return *http;
-  return Failure{std::string("the node has not advertised an HTTP address yet")};
+  std::string error = "no address is known for that name";
+  rpc::Reactor reactor;
+  for (const std::string& host : addresses_of(address.host)) {
+    rpc::Channel channel(reactor, {.host = host, .port = address.client().port});
+    const auto cluster = rpc::Client(channel).show_cluster({}, options_.connect_timeout);
+    if (!cluster) {
+      error = cluster.error().text();
+      continue;
+    }
+    if (const auto http = own_address(*cluster, &wire::Member::http, address.host)) return *http;
+    return Failure{std::string("the node has not advertised an HTTP address yet")};
+  }
+  return Failure{error};
 }
 
 std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& nodes, const std::string& what,

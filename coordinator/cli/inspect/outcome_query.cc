@@ -5,8 +5,9 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/cli/client/addresses.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
 #include "coordinator/common/types/verdict.h"
 
@@ -19,13 +20,6 @@ using Clock = std::chrono::steady_clock;
 constexpr milliseconds call_max{5'000};
 constexpr milliseconds pause{100};
 constexpr std::size_t questions_max = 1'000;  // in one call
-
-rpc::BlockingChannel channel_to(const Endpoint& at) {
-  rpc::BlockingChannelOptions options;
-  options.host = at.host;
-  options.port = at.port;
-  return rpc::BlockingChannel(options);
-}
 
 wire::Question question_about(const preparation& which) {
   wire::Question question;
@@ -84,21 +78,28 @@ CellAsked::CellAsked(std::vector<Endpoint> at, milliseconds patience)
 }
 
 bool CellAsked::try_leader(const Endpoint& at, std::string& hint) {
-  auto channel = channel_to(at);
-  rpc::Client client(channel);
-  wire::OpenSession request;
-  request.process = "vow";
-  const auto opened = client.open_session(request, call_max);
-  if (opened) {
-    leader_ = at;
-    cell_ = static_cast<std::uint32_t>(opened->cell);
-    wire::CloseSession goodbye;
-    goodbye.session = opened->session;
-    (void)client.close_session(goodbye, call_max);  // else it expires
-    return true;
+  problem_ = fmt::format("{}: no address is known for that name", to_string(at));
+  rpc::Reactor reactor;
+  for (const std::string& address : addresses_of(at.host)) {
+    rpc::Channel channel(reactor, {.host = address, .port = at.port});
+    rpc::Client client(channel);
+    wire::OpenSession request;
+    request.process = "vow";
+    const auto opened = client.open_session(request, call_max);
+    if (opened) {
+      leader_ = {address, at.port};
+      cell_ = static_cast<std::uint32_t>(opened->cell);
+      wire::CloseSession goodbye;
+      goodbye.session = opened->session;
+      (void)client.close_session(goodbye, call_max);  // else it expires
+      return true;
+    }
+    problem_ = fmt::format("{}: {}", to_string(at), cleaned(opened.error().text()));
+    if (const wire::Problem* refused = opened.error().problem()) {
+      hint = refused->leader;
+      break;
+    }
   }
-  problem_ = fmt::format("{}: {}", to_string(at), cleaned(opened.error().text()));
-  if (const wire::Problem* refused = opened.error().problem()) hint = refused->leader;
   return false;
 }
 
@@ -136,8 +137,9 @@ std::vector<Outcome> CellAsked::ask(const std::vector<preparation>& some) {
   std::vector<wire::Question> questions;
   for (const preparation& each : some) questions.push_back(question_about(each));
   const auto until = Clock::now() + patience_;
+  rpc::Reactor reactor;
   while (true) {
-    auto channel = channel_to(leader_);
+    rpc::Channel channel(reactor, {.host = leader_.host, .port = leader_.port});
     const auto answers = rpc::Client(channel).outcomes(questions, call_max);
     const bool is_late = Clock::now() >= until;
     const bool is_whole = answers && answers->size() == some.size();

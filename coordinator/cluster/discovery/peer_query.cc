@@ -7,13 +7,13 @@
 
 #include "coordinator/cluster/discovery/wire.h"
 #include "coordinator/cluster/peers/resolver.h"
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/channel.h"
 #include "thrift/gen/peer/Peer.h"
 
 namespace vow::discovery {
 namespace {
 
-rpc::BlockingChannelOptions channel_to(const peers::SocketAddress& to, std::uint16_t port) {
+rpc::ChannelOptions channel_to(const peers::SocketAddress& to, std::uint16_t port) {
   std::array<char, NI_MAXHOST> host{};
   (void)::getnameinfo(reinterpret_cast<const sockaddr*>(&to.storage), to.size, host.data(), host.size(),
                       nullptr, 0, NI_NUMERICHOST);
@@ -40,11 +40,12 @@ std::optional<DiscoveryAnswer> ask_peer(const std::string& address, std::uint64_
   const auto found = peers::resolve(*parsed);
   if (!found) return std::nullopt;
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(answer_ms_max);
+  rpc::Reactor reactor("vow-discovery");
   std::optional<DiscoveryAnswer> answer;
   for (const peers::SocketAddress& each : *found) {
     const auto left =
         std::chrono::duration_cast<rpc::CallTimeout>(deadline - std::chrono::steady_clock::now());
-    rpc::BlockingChannel(channel_to(each, parsed->port))
+    rpc::Channel(reactor, channel_to(each, parsed->port))
         .call_and_wait(rpc::CallFrame::encode("discover", wire::peer::Peer_discover_pargs()), left,
                        [&](const rpc::CallOutcome& outcome) { answer = read(outcome); });
     if (answer) return answer;

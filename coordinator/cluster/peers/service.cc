@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/base/limits.h"
+#include "thrift/gen/peer/Peer.h"
 
 namespace vow::peers {
 
@@ -40,17 +41,51 @@ PeerService::Figures PeerService::figures() const {
   return figures_;
 }
 
-void PeerService::discover(std::function<void(const wire::peer::DiscoveryAnswer&)> answer) {
-  wire::peer::DiscoveryAnswer said;
-  {
-    const std::lock_guard lock(mutex_);
-    said = discovery_answer_;
-  }
-  answer(said);
+wire::peer::DiscoveryAnswer PeerService::discovery_answer() const {
+  const std::lock_guard lock(mutex_);
+  return discovery_answer_;
 }
 
-void PeerService::deliver(std::function<void(const wire::peer::Delivered&)> answer,
-                          const std::string& frame) {
+void PeerService::attached(const std::vector<std::shared_ptr<net::Io>>& ios) {
+  constexpr net::MessageLimits message_limits{.string_bytes_max = peer_frame_bytes_max,
+                                              .container_elements_max = 2 * limits::members_max};
+  while (codecs_.size() < ios.size()) codecs_.push_back({net::MessageReader(message_limits), {}});
+}
+
+std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
+  namespace protocol = apache::thrift::protocol;
+  using apache::thrift::TApplicationException;
+  Codec& codec = codecs_[id.io];
+  const auto head = codec.reader.begin(message);
+  if (!head || head->type != protocol::T_CALL) return "the message is not a call in Thrift's binary protocol";
+  id.seqid = head->seqid;
+  const auto respond = [&](protocol::TMessageType type, const auto& body) {
+    std::string* const out = io.begin_answer(id);
+    if (out == nullptr) return;
+    codec.writer.write(*out, type, head->name.substr(0, 64), id.seqid, body);
+    io.end_answer(id);
+  };
+  const auto reply = [&](auto result, auto value) {
+    result.success = std::move(value);
+    result.__isset.success = true;
+    respond(protocol::T_REPLY, result);
+  };
+  if (head->name == "deliver") {
+    wire::peer::Peer_deliver_args arguments;
+    if (std::string error = codec.reader.read(arguments); !error.empty()) return error;
+    reply(wire::peer::Peer_deliver_result(), deliver(arguments.frame));
+  } else if (head->name == "discover") {
+    wire::peer::Peer_discover_args arguments;
+    if (std::string error = codec.reader.read(arguments); !error.empty()) return error;
+    reply(wire::peer::Peer_discover_result(), discovery_answer());
+  } else {
+    respond(protocol::T_EXCEPTION, TApplicationException(TApplicationException::UNKNOWN_METHOD,
+                                                         "unknown method: this is the peer port"));
+  }
+  return {};
+}
+
+wire::peer::Delivered PeerService::deliver(const std::string& frame) {
   wire::peer::Delivered delivered;
   const PeerLinks::Admission admission = take(frame);
   delivered.verdict = admission.verdict;
@@ -63,7 +98,7 @@ void PeerService::deliver(std::function<void(const wire::peer::Delivered&)> answ
     figures_.bytes += frame.size();
     figures_.refused += delivered.verdict == Verdict::taken ? 0 : 1;
   }
-  answer(delivered);
+  return delivered;
 }
 
 PeerLinks::Admission PeerService::take(const std::string& frame) {
@@ -130,8 +165,6 @@ net::ServerOptions peer_server_options() {
   net::ServerOptions options;
   options.thread_name = "vow-peer-in";
   options.frame_bytes_max = peer_frame_bytes_max + 1024;
-  options.string_bytes_max = peer_frame_bytes_max;
-  options.container_elements_max = 2 * limits::members_max;
   options.connections_max = 256;
   options.calls_in_flight_max = 256;
   return options;

@@ -1,5 +1,5 @@
 // The server side of the peer port. It takes other nodes' frames, and their questions before there is a cell.
-// To run it, serve a PeerAsyncProcessor of it with net::Server and peer_server_options().
+// To run it, pass it to a net::Server with peer_server_options().
 //
 // A frame for another node or from another cell is refused, and logged now and then. It means that two nodes
 // have one identity, or that an address now belongs to somebody else.
@@ -14,14 +14,15 @@
 #include <vector>
 
 #include "coordinator/cluster/peers/links.h"
+#include "coordinator/common/net/message.h"
 #include "coordinator/common/net/server.h"
 #include "coordinator/common/net/throttled_log.h"
 #include "coordinator/node/transport.h"
-#include "thrift/gen/peer/Peer.h"
+#include "thrift/gen/peer/peer_types.h"
 
 namespace vow::peers {
 
-class PeerService final : public wire::peer::PeerCobSvIf {
+class PeerService final : public net::Service {
  public:
   // Takes the messages of one frame, which are to be handed to Node::receive() in this order. Called on any
   // of the server's threads. False if it cannot take them: then they are lost.
@@ -47,10 +48,20 @@ class PeerService final : public wire::peer::PeerCobSvIf {
   [[nodiscard]] std::optional<FrameHeader> invitation() const;
   [[nodiscard]] Figures figures() const;
 
-  void deliver(std::function<void(const wire::peer::Delivered&)> answer, const std::string& frame) override;
-  void discover(std::function<void(const wire::peer::DiscoveryAnswer&)> answer) override;
+  // Passes the messages of one frame to the node, and returns the response for the sender.
+  [[nodiscard]] wire::peer::Delivered deliver(const std::string& frame);
+
+  void attached(const std::vector<std::shared_ptr<net::Io>>& ios) override;
+  [[nodiscard]] std::string call(net::Io& io, CallId id, net::Bytes message) override;
+  void end_of_burst(net::Io&) override {}
 
  private:
+  struct Codec {
+    net::MessageReader reader;
+    net::MessageWriter writer;
+  };
+
+  [[nodiscard]] wire::peer::DiscoveryAnswer discovery_answer() const;
   [[nodiscard]] PeerLinks::Admission take(const std::string& frame);
   [[nodiscard]] wire::peer::Verdict::type take_from(FrameReader& reader);
   void complain(const std::string& what);
@@ -58,6 +69,7 @@ class PeerService final : public wire::peer::PeerCobSvIf {
   const NodeId self_;
   const std::uint64_t process_;
   net::ThrottledLog log_;
+  std::vector<Codec> codecs_;  // one for each I/O thread
 
   std::shared_mutex delivery_;  // guards these two; shared while a frame is delivered
   PeerLinks* links_ = nullptr;

@@ -7,6 +7,6 @@ vow_library(net
 # Serves frames, whatever is in them.
 if(VOW_BUILD_COORDINATOR)
   vow_library(net_server
-    SOURCES connection.cc io_thread.cc listener.cc processor_service.cc server.cc
+    SOURCES connection.cc io_thread.cc listener.cc server.cc
     DEPENDS net)
 endif()

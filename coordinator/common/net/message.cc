@@ -56,11 +56,6 @@ std::optional<MessageReader::Head> MessageReader::begin(Bytes message) {
   return head;
 }
 
-std::shared_ptr<protocol::TProtocol> MessageReader::whole(Bytes message) {
-  reset(message);
-  return protocol_;
-}
-
 void MessageReader::reset(Bytes bytes) {
   input_->reset(bytes);
   // An element takes a byte at least, so a small frame cannot make its reader allocate much.

@@ -67,8 +67,6 @@ class MessageReader {
   };
   // Begins to read `message`. None if it is not a Thrift message.
   [[nodiscard]] std::optional<Head> begin(Bytes message);
-  // `message` from its first byte, for callers that read its head themselves.
-  [[nodiscard]] std::shared_ptr<apache::thrift::protocol::TProtocol> whole(Bytes message);
   // For the generated structs' read(). Throws TException on whatever is malformed or beyond a limit.
   [[nodiscard]] apache::thrift::protocol::TProtocol* body() { return protocol_.get(); }
   // Reads `object` and checks that nothing follows it. Returns what is wrong, or an empty text.

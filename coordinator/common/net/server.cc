@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/net/listener.h"
-#include "coordinator/common/net/processor_service.h"
 
 namespace vow::net {
 
@@ -70,11 +69,6 @@ class Server::Running {
 
 Server::Server(const ServerOptions& options, std::shared_ptr<Service> service)
     : options_(options), service_(std::move(service)) {}
-
-Server::Server(const ServerOptions& options,
-               std::shared_ptr<apache::thrift::async::TAsyncProcessor> processor)
-    : Server(options, serve_processor(std::move(processor),
-                                      {options.string_bytes_max, options.container_elements_max})) {}
 
 Server::~Server() { stop(); }
 

@@ -26,8 +26,6 @@
 #include <string>
 #include <vector>
 
-#include <thrift/async/TAsyncProcessor.h>
-
 #include "coordinator/common/base/result.h"
 #include "coordinator/common/net/service.h"
 
@@ -39,10 +37,8 @@ struct ServerOptions {
   std::size_t io_threads = 2;
   std::string thread_name = "vow-rpc";  // at most 12 characters; a number is added
 
-  // Limits of one message. Besides, a container never holds more elements than its frame has bytes.
+  // The service limits the strings and containers within a frame.
   std::uint32_t frame_bytes_max = 1u << 20;
-  std::uint32_t string_bytes_max = 512u << 10;
-  std::uint32_t container_elements_max = 10'000;
 
   std::size_t connections_max = 10'000;
   // Connections whose file descriptor is this number or higher are refused, which keeps the last descriptors
@@ -84,9 +80,6 @@ struct ServerFigures {
 class Server {
  public:
   Server(const ServerOptions& options, std::shared_ptr<Service> service);
-  // Serves a processor that was generated with `cpp:cob_style`. Its calls run on the I/O threads. Their
-  // answers may be given on any thread, at any time, even after the server is gone.
-  Server(const ServerOptions& options, std::shared_ptr<apache::thrift::async::TAsyncProcessor> processor);
   // Stops, if stop() was not called.
   ~Server();
   Server(const Server&) = delete;

@@ -1,4 +1,4 @@
 # Calls, as the participant SDK makes them too: it knows nothing of the coordinator's inside.
 vow_library(rpc_client
-  SOURCES blocking_channel.cc caller.cc channel.cc channel_connect.cc channel_link.cc client.cc reactor.cc
+  SOURCES caller.cc channel.cc channel_connect.cc channel_link.cc client.cc reactor.cc
   DEPENDS net)

@@ -1,5 +1,4 @@
-// The interface by which a client makes its calls. There are two kinds: Channel (many calls at once, from any
-// thread) and BlockingChannel (one after another, on the caller's thread).
+// Interface through which a client sends its requests. Channel implements it; tests wrap a channel to inject faults.
 #pragma once
 
 #include <chrono>

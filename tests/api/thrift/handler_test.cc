@@ -7,7 +7,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/rpc/blocking_channel.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"
 #include "thrift/gen/client/Coordinator.h"
@@ -475,45 +474,6 @@ TEST(Handler, MayBeGoneBeforeTheLastAnswer) {
   ASSERT_TRUE(served.loop.post([&](auto&) { later(services::Polled{}); }));
   ASSERT_TRUE(served.loop.post([&](auto&) { answered.set_value(); }));
   answered.get_future().wait();
-}
-
-TEST(BlockingChannel, CallsOneAfterAnotherAndConnectsAgain) {
-  Served served;
-  served.start();
-  BlockingChannel channel({.port = served.port});
-  Client client(channel);
-  EXPECT_TRUE(client.ping({}, 5s).ok());
-  EXPECT_EQ(client.vote(some_vote(), 5s)->verdict, wire::Verdict::taken);
-  EXPECT_EQ(served.server->figures().accepted, 1u);
-  served.server->stop();
-  const auto lost = client.ping({}, 5s);
-  ASSERT_FALSE(lost.ok());
-  EXPECT_EQ(lost.error().failure()->kind, CallFailure::Kind::unanswered);
-  EXPECT_EQ(client.ping({}, 5s).error().failure()->kind, CallFailure::Kind::unsent);
-}
-
-TEST(BlockingChannel, DropsAnAnswerThatComesAfterItsDeadline) {
-  Served served;
-  std::vector<services::PollDone> waiting;
-  served.coordinator.on_poll = [&](const auto&, services::PollDone done) {
-    waiting.push_back(std::move(done));
-  };
-  served.coordinator.on_vote = [&](const txn::Vote&) {
-    for (const auto& done : waiting) done(services::Polled{});
-    waiting.clear();
-    return testing::ScriptedCoordinator::taken();
-  };
-  served.start();
-  BlockingChannel channel({.port = served.port});
-  Client client(channel);
-  ASSERT_TRUE(client.ping({}, 10s).ok());  // it is connected
-  const auto late = client.poll({}, 200ms);
-  ASSERT_FALSE(late.ok());
-  EXPECT_EQ(late.error().failure()->kind, CallFailure::Kind::unanswered);
-  EXPECT_THAT(late.error().text(), HasSubstr("the deadline passed"));
-  EXPECT_EQ(client.vote(some_vote(), 5s)->verdict, wire::Verdict::taken);
-  EXPECT_EQ(client.vote(some_vote(), 5s)->verdict, wire::Verdict::taken);
-  EXPECT_EQ(served.server->figures().accepted, 1u);
 }
 
 }  // namespace

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/in_process_cluster.h"
@@ -37,9 +37,8 @@ class HistoryOfACell : public ::testing::Test {
   }
   template <class Ask>
   wire::Answer ask(const Ask& ask) {
-    rpc::BlockingChannelOptions there;
-    there.port = cell_.leader_port();
-    rpc::BlockingChannel channel(there);
+    rpc::Reactor reactor;
+    rpc::Channel channel(reactor, {.port = cell_.leader_port()});
     rpc::Client client(channel);
     return ask(client);
   }

@@ -1,5 +1,5 @@
 vow_test(peer_identity OPTIMIZED SOURCES identity_test.cc identity_schedules_test.cc DEPENDS peers)
 vow_test(peer_codec SOURCES address_test.cc codec_test.cc queue_test.cc DEPENDS peers LABELS asan)
 vow_test(peer_copied_disk SOURCES copied_disk_test.cc DEPENDS peers LABELS asan tsan)
-vow_test(peer_links SOURCES links_test.cc DEPENDS peers LABELS asan tsan)
+vow_test(peer_links SOURCES links_test.cc service_test.cc DEPENDS peers rpc_client LABELS asan tsan)
 vow_test(peer_load SOURCES load_test.cc DEPENDS peers LABELS asan)

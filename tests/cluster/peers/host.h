@@ -63,7 +63,7 @@ class PeerHost {
   explicit PeerHost(const Options& options)
       : service(std::make_shared<PeerService>(
             options.id, [this](const std::string& line) { log(line); }, options.process)),
-        server_(server_options(options.port), std::make_shared<wire::peer::PeerAsyncProcessor>(service)) {
+        server_(server_options(options.port), service) {
     const auto started = server_.start();
     EXPECT_TRUE(started.ok()) << started.error();
     port = started.ok() ? *started : 0;

@@ -178,8 +178,7 @@ TEST(PeerLinks, AreRefusedFromACopyOfTheOwnDisk) {
   PeerHost original({.id = a});
   original.listen();
   FrameWriter frame({CellId(7), a, a, "c:7401"});
-  wire::peer::Delivered answer;
-  original.service->deliver([&](const wire::peer::Delivered& said) { answer = said; }, frame.take());
+  const wire::peer::Delivered answer = original.service->deliver(frame.take());
   EXPECT_EQ(answer.verdict, wire::peer::Verdict::wrong_receiver);
   EXPECT_TRUE(original.wait_for_lines("has this node's id (1): its disk is a copy"));
 }
@@ -252,8 +251,7 @@ TEST(PeerLinks, TakeOfADamagedFrameWhatCameBeforeTheDamage) {
   writer.add(heartbeat(a, b, 2));
   std::string frame = writer.take();
   frame[damaged_from + 10] = static_cast<char>(frame[damaged_from + 10] ^ 1);
-  wire::peer::Delivered answer;
-  host_b.service->deliver([&](const wire::peer::Delivered& said) { answer = said; }, frame);
+  const wire::peer::Delivered answer = host_b.service->deliver(frame);
   EXPECT_EQ(answer.verdict, wire::peer::Verdict::damaged);
   ASSERT_EQ(host_b.received.size(), 1U);
   EXPECT_EQ(heartbeat_number(host_b.received[0]), 1U);

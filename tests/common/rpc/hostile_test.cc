@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "coordinator/common/base/random.h"
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/rpc/channel.h"
 #include "tests/common/rpc/frames.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"
@@ -160,7 +160,8 @@ TEST(HostileClients, HarmNobodyButThemselves) {
   served.coordinator.on_poll = [](const auto&, const auto&) {};  // for ever
   served.start();
   // The honest have their connections already, or get one soon.
-  BlockingChannel channel({.port = served.port});
+  Reactor reactor;
+  Channel channel(reactor, {.port = served.port});
   Client honest(channel);
   ASSERT_TRUE(honest.ping({}, 10s).ok());
   ASSERT_TRUE(served.client->ping({}, 10s).ok());

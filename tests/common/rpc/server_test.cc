@@ -2,17 +2,15 @@
 #include "coordinator/common/net/server.h"
 
 #include <atomic>
-#include <future>
-#include <map>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/rpc/blocking_channel.h"
+#include "coordinator/common/net/frame_reader.h"
+#include "coordinator/common/rpc/channel.h"
 #include "tests/common/rpc/frames.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"
-#include "thrift/gen/peer/Peer.h"
 
 namespace vow::rpc {
 namespace {
@@ -20,11 +18,11 @@ namespace {
 using ::testing::Contains;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
-using ::testing::SizeIs;
 
 // Nobody else is harmed, whatever was done to one connection.
 void expect_honest_clients_served(const Served& served) {
-  BlockingChannel channel({.port = served.port});
+  Reactor reactor;
+  Channel channel(reactor, {.port = served.port});
   const auto pong = Client(channel).ping({}, 10s);
   EXPECT_TRUE(pong.ok()) << pong.error().text() << "; the server said "
                          << ::testing::PrintToString(served.lines.all());
@@ -44,7 +42,7 @@ TEST(ServerListens, AtIPv4AndIPv6AndNames) {
     options.address = address;
     Served served(options);
     served.start();
-    BlockingChannel channel({.host = address, .port = served.port});
+    Channel channel(served.reactor, {.host = address, .port = served.port});
     EXPECT_TRUE(Client(channel).ping({}, 10s).ok()) << address;
   }
 }
@@ -310,9 +308,9 @@ TEST(Server, DoesNotBlameAPeerForAnswersThatItHasNotSentYet) {
   options.slow_peer_ms = 0;  // looked at every 10 ms, also in the middle of turns
   Served served(options);
   served.start();
-  std::vector<std::unique_ptr<BlockingChannel>> channels;
+  std::vector<std::unique_ptr<Channel>> channels;
   for (int i = 0; i < 64; ++i)
-    channels.push_back(std::make_unique<BlockingChannel>(BlockingChannelOptions{.port = served.port}));
+    channels.push_back(std::make_unique<Channel>(served.reactor, ChannelOptions{.port = served.port}));
   for (int round = 0; round < 150; ++round)
     for (const auto& channel : channels) ASSERT_TRUE(Client(*channel).ping({}, 10s).ok());
   EXPECT_EQ(served.server->figures().dropped, 0u);
@@ -392,71 +390,6 @@ TEST(Server, StopsWithCallsInFlight) {
   ASSERT_TRUE(eventually([&] { return served.server->figures().calls_in_flight == 1; }));
   served.server->stop();
   EXPECT_TRUE(waiting.is_closed_within(10s));
-}
-
-// What Thrift generates for asynchronous handlers, answering on another thread and out of order.
-class GeneratedHandler final : public wire::peer::PeerCobSvNull {
- public:
-  using Answer = std::function<void(const wire::peer::Delivered&)>;
-  void deliver(Answer cob, const std::string& frame) override {
-    const std::lock_guard lock(mutex_);
-    waiting_.emplace_back(std::move(cob), std::stoi(frame));
-    if (waiting_.size() < 3) return;
-    answering_ = std::jthread([calls = std::exchange(waiting_, {})] {
-      for (auto call = calls.rbegin(); call != calls.rend(); ++call) {
-        wire::peer::Delivered answer;
-        answer.verdict = wire::peer::Verdict::taken;
-        answer.node = call->second;
-        call->first(answer);
-      }
-    });
-  }
-
- private:
-  std::mutex mutex_;
-  std::vector<std::pair<Answer, std::int64_t>> waiting_;
-  std::jthread answering_;
-};
-
-TEST(Server, ServesGeneratedProcessors) {
-  const auto processor =
-      std::make_shared<wire::peer::PeerAsyncProcessor>(std::make_shared<GeneratedHandler>());
-  Lines lines;
-  net::ServerOptions options;
-  options.string_bytes_max = 100;
-  options.log = [&](std::string line) { lines.add(std::move(line)); };
-  net::Server server(options, processor);
-  const std::uint16_t port = *server.start();
-  Reactor reactor;
-  Channel channel(reactor, {.port = port});
-  const auto expect_each_call_gets_its_answer = [&] {
-    std::map<std::int64_t, std::future<std::int64_t>> answers;
-    for (const std::int64_t number : {1, 2, 3}) {
-      const auto answer = std::make_shared<std::promise<std::int64_t>>();
-      answers[number] = answer->get_future();
-      wire::peer::Peer_deliver_args arguments;
-      arguments.frame = std::to_string(number);
-      channel.call(CallFrame::encode("deliver", arguments), 10s, [answer](const CallOutcome& outcome) {
-        wire::peer::Peer_deliver_result result;
-        answer->set_value(outcome.answer && outcome.answer->read(result).empty() ? result.success.node : 0);
-      });
-    }
-    for (auto& [number, answer] : answers) EXPECT_EQ(answer.get(), number);
-  };
-  expect_each_call_gets_its_answer();
-
-  RawSocket hostile = RawSocket::connect(port);
-  hostile.send(crafted_call("deliver", list_head(100'000'000)));
-  EXPECT_TRUE(hostile.is_closed_within(10s));
-  EXPECT_THAT(lines.all(), SizeIs(1));
-
-  // This call is well-formed, so only the limit can refuse it.
-  wire::peer::Peer_deliver_args too_long;
-  too_long.frame = std::string(101, '0');
-  RawSocket greedy = RawSocket::connect(port);
-  greedy.send(std::string(CallFrame::encode("deliver", too_long).bytes()));
-  EXPECT_TRUE(greedy.is_closed_within(10s));
-  expect_each_call_gets_its_answer();
 }
 
 }  // namespace

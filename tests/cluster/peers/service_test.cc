@@ -1,0 +1,46 @@
+// Tests how the peer port handles Thrift requests.
+#include "coordinator/cluster/peers/service.h"
+
+#include "coordinator/common/rpc/channel.h"
+#include "tests/cluster/peers/host.h"
+#include "thrift/gen/peer/Peer.h"
+
+namespace vow::peers {
+namespace {
+
+class PeerPort : public ::testing::Test {
+ protected:
+  // Returns the kind of the failure, or nothing if the server responded with a result.
+  template <class Arguments>
+  std::optional<rpc::CallFailure::Kind> call(std::string_view method, const Arguments& arguments) {
+    std::optional<rpc::CallFailure::Kind> failure;
+    channel_.call_and_wait(rpc::CallFrame::encode(method, arguments), patience,
+                           [&](const rpc::CallOutcome& outcome) {
+                             if (outcome.failure != nullptr) failure = outcome.failure->kind;
+                           });
+    return failure;
+  }
+
+  PeerHost host_{{.id = NodeId(1)}};
+  rpc::Reactor reactor_;
+  rpc::Channel channel_{reactor_, {.port = host_.port, .frame_bytes_max = 2 * peer_frame_bytes_max}};
+};
+
+TEST_F(PeerPort, RejectsAnUnknownMethodAndKeepsTheConnection) {
+  const wire::peer::Peer_discover_args none;
+  EXPECT_EQ(call("gossip", none), rpc::CallFailure::Kind::refused);
+  EXPECT_EQ(call("discover", none), std::nullopt);
+  EXPECT_EQ(channel_.figures().connects, 1u);
+}
+
+TEST_F(PeerPort, ClosesTheConnectionOnAFrameAboveTheLimit) {
+  wire::peer::Peer_deliver_args arguments;
+  arguments.frame.resize(peer_frame_bytes_max);
+  EXPECT_EQ(call("deliver", arguments), std::nullopt);
+  arguments.frame.resize(peer_frame_bytes_max + 1);
+  EXPECT_EQ(call("deliver", arguments), rpc::CallFailure::Kind::unanswered);
+  EXPECT_EQ(host_.service->figures().frames, 1u);
+}
+
+}  // namespace
+}  // namespace vow::peers
