@@ -29,8 +29,7 @@ constexpr auto found_again = 1s;
 
 vow::outcome outcome_of(const std::string& state) {
   if (state == "committed" || state == "committing") return vow::outcome::committed;
-  const bool is_undone =
-      state == "rolled_back" || state == "nothing_to_commit" || state == "aborting" || state == "aborted";
+  const bool is_undone = state == "rolled_back" || state == "nothing_to_commit" || state == "rolling_back";
   return is_undone ? vow::outcome::rolled_back : vow::outcome::unknown;
 }
 

@@ -5,7 +5,7 @@
 namespace vow::testing {
 namespace {
 
-constexpr const char* states_at_work[] = {"open", "preparing", "deciding", "committing", "aborting"};
+constexpr const char* states_at_work[] = {"open", "preparing", "deciding", "committing", "rolling_back"};
 
 }  // namespace
 

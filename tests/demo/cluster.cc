@@ -52,7 +52,7 @@ std::size_t Cluster::leader() const {
 
 std::size_t Cluster::unfinished() const {
   std::size_t count = 0;
-  for (const char* state : {"open", "preparing", "deciding", "committing", "aborting"}) {
+  for (const char* state : {"open", "preparing", "deciding", "committing", "rolling_back"}) {
     const auto said = http::get(http_port(leader()), std::string("/v1/transactions?state=") + state);
     const auto all = said.json().getArray("transactions");
     if (all) count += all->size();

@@ -75,8 +75,8 @@ TEST_F(NodeCoordinatorTest, ARollbackOfAResourceThatNobodyServesIsNotKeptForEver
   roll_back(of_voter);
   const auto state = [&](const txn::Xid& xid) { return coordinator().show(xid)->state; };
   for (int s = 0; s < 100; s += 5) {
-    EXPECT_EQ(state(unserved), s < 90 ? "aborting" : "rolled_back") << s;
-    EXPECT_EQ(state(of_voter), "aborting") << "it polls, and may yet do it";
+    EXPECT_EQ(state(unserved), s < 90 ? "rolling_back" : "rolled_back") << s;
+    EXPECT_EQ(state(of_voter), "rolling_back") << "it polls, and may yet do it";
     (void)poll(voter);
     node.pass(5'000);
   }

@@ -19,10 +19,10 @@ bool is_name(const std::string& text) { return is_printable(text); }
 
 bool is_state(const std::string& text) {
   using enum txn::State;
-  for (const txn::State state : {open, preparing, deciding, committing, aborting, aborted})
+  for (const txn::State state : {open, preparing, deciding, committing, rolling_back, rolled_back})
     if (text == name(state)) return true;
-  for (const txn::Verdict verdict : {txn::Verdict::committed, txn::Verdict::rolled_back,
-                                     txn::Verdict::nothing_to_commit, txn::Verdict::forgotten})
+  for (const txn::Verdict verdict :
+       {txn::Verdict::committed, txn::Verdict::nothing_to_commit, txn::Verdict::forgotten})
     if (text == name(verdict)) return true;
   return false;
 }

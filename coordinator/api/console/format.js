@@ -21,11 +21,7 @@ export function time(ms) {
   return (isToday ? "" : `${days.format(ms)}, `) + clock.format(ms);
 }
 
-const states = new Map([
-  ["aborting", "rolling back"],
-  ["aborted", "rolled back"],
-]);
-export const state = (name) => states.get(name) ?? name.replaceAll("_", " ");
+export const state = (name) => name.replaceAll("_", " ");
 
 const reasons = new Map([
   ["asked", "its program asked for the rollback"],

@@ -16,7 +16,7 @@ const hasError = (parts) => parts.some((each) => each.last_error);
 const transactions = {
   kind: "transaction",
   openFields: {
-    state: ["State", choices("open", "preparing", "deciding", "committing", "aborting")],
+    state: ["State", choices("open", "preparing", "deciding", "committing", "rolling_back")],
     resource: ["Resource"],
   },
   openColumns: {

@@ -7,7 +7,7 @@ import { Lookup } from "history.js";
 import { facts, quote, said, section, table, tag } from "components.js";
 import { timeline } from "timeline.js";
 
-const isEnding = (one) => ["committing", "aborting"].includes(one.state);
+const isEnding = (one) => ["committing", "rolling_back"].includes(one.state);
 const isUnderWay = (one) => isEnding(one) || ["open", "preparing", "deciding"].includes(one.state);
 const commits = (one) => one.state.startsWith("commit");
 const holdsWork = (branch) => ["enlisted", "preparing", "prepared"].includes(branch.standing);

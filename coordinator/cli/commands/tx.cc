@@ -185,7 +185,7 @@ void add_transactions(CLI::App& app, Context& context) {
       verb("list", "Lists transactions, open ones first", "vow tx list --state committing", list);
   listed->add_option(
       "--state", flags->state,
-      "only these: open, preparing, deciding, committing, aborting, aborted, committed, rolled_back");
+      "only these: open, preparing, deciding, committing, committed, rolling_back, rolled_back");
   listed->add_option("--resource", flags->resource, "only those with a branch on this resource");
   listed->add_option("--limit", flags->limit, "at most so many (100)");
 

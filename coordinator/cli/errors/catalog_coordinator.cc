@@ -147,7 +147,7 @@ const Explanation entries[] = {
      "Rolled back transactions are remembered until their deadline, at most transactions.marks_max. A "
      "session that has too many of them has all of its transactions rolled back in which no branch has "
      "voted. Other sessions are not affected.",
-     "Repeat the transaction. Find out why so many are rolled back (`vow tx list --state aborted`); a "
+     "Repeat the transaction. Find out why so many are rolled back (`vow tx list --state rolled_back`); a "
      "shorter time-out makes room sooner."},
     {reasons, "VOW-2115", "step_not_wanted",
      "The transaction was a step of a saga, and the saga does not want that step any more.",

@@ -22,9 +22,8 @@ constexpr Sentence sentences[] = {
      "Commit was asked for and every branch has voted; the decision is on its way to the nodes' disks."},
     {"committing", "It is committed, for good; not every branch has confirmed it yet."},
     {"committed", "It is committed."},
-    {"aborting",
+    {"rolling_back",
      "It is rolled back and can never commit; not every branch has confirmed that it undid its work."},
-    {"aborted", "It is rolled back, and every branch has undone its work."},
     {"rolled_back", "It is rolled back: it can never commit."},
     {"nothing_to_commit", "It is over: all of its branches only read, and there was nothing to commit."},
     {"forgotten", "It is too old: nobody remembers what became of it."},
@@ -106,7 +105,7 @@ bool is_decided(std::string_view state) {
 
 bool is_over(const wire::TransactionShown& transaction) {
   const std::string state = transaction.state;
-  if (!is_decided(state) || state == "committing" || state == "aborting") return false;
+  if (!is_decided(state) || state == "committing" || state == "rolling_back") return false;
   return transaction.waiting_for.empty();
 }
 

@@ -103,7 +103,7 @@ void NodeCoordinator::force(const txn::Xid& xid, txn::BranchName branch, bool co
   if (!leading_) return done(Failure{not_leading()});
   const txn::Transaction* transaction = leading_->transactions().open().find(xid);
   const bool ends = transaction != nullptr && (transaction->state == txn::State::committing ||
-                                               transaction->state == txn::State::aborting);
+                                               transaction->state == txn::State::rolling_back);
   if (!ends) {
     return done(Failure{Problem{Problem::Code::not_found,
                                 fmt::format("{} is not decided yet, or all its branches are done: only a "

@@ -68,7 +68,7 @@ void Monitor::refresh(txn::Moment now) {
   if (leader != nullptr) {
     sample(*leader, now);
     const txn::OpenTransactions& table = leader->transactions().open();
-    status_.transactions = number(table.size() - table.count(txn::State::aborted));
+    status_.transactions = number(table.size() - table.count(txn::State::rolled_back));
     status_.hot_rows = of_term_.hot_rows.shown();
     add_deadlocks(*leader, now);
     trends = {

@@ -28,7 +28,7 @@ bool fits(std::string_view state, const Branches& branches, const TransactionFil
 // The oldest of those that fit. Marks come last, since they have ended. Of a table that is too large to look through,
 // it has the oldest of a part.
 std::vector<txn::Xid> oldest(const txn::OpenTransactions& table, const TransactionFilter& filter) {
-  if (filter.unfinished && table.size() == table.count(txn::State::aborted)) return {};
+  if (filter.unfinished && table.size() == table.count(txn::State::rolled_back)) return {};
   std::vector<std::pair<bool, txn::Xid>> all;
   const auto keep_oldest = [&] {
     if (all.size() <= filter.limit) return;
@@ -38,7 +38,7 @@ std::vector<txn::Xid> oldest(const txn::OpenTransactions& table, const Transacti
   std::size_t cost = 0;
   for (std::size_t part = 0; part < table.parts() && cost < list_cost_max; ++part) {
     table.for_each_in(part, [&](const txn::Xid& xid, const txn::Transaction& transaction) {
-      const bool has_ended = transaction.state == txn::State::aborted;
+      const bool has_ended = transaction.state == txn::State::rolled_back;
       if (has_ended && filter.unfinished) return;
       cost += 1 + (filter.resource.empty() ? 0 : transaction.branches.size());
       if (xid > filter.after && fits(name(transaction.state), transaction.branches, filter))
@@ -197,7 +197,7 @@ std::vector<Metric> NodeCoordinator::metrics() const {
 
 void NodeCoordinator::add_metrics_of_leader(std::vector<Metric>& all) const {
   for (const txn::State state : {txn::State::open, txn::State::preparing, txn::State::deciding,
-                                 txn::State::committing, txn::State::aborting, txn::State::aborted}) {
+                                 txn::State::committing, txn::State::rolling_back, txn::State::rolled_back}) {
     all.push_back(gauge("vow_transactions", "Transactions in the leader's table, by state",
                         static_cast<double>(leading_->transactions().open().count(state)),
                         {{"state", std::string(name(state))}}));

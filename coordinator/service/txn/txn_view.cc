@@ -94,12 +94,12 @@ std::string wait_of(const TransactionShown& shown, txn::State state, const Leade
     case txn::State::committing:
       branch = first("prepared");
       return branch == nullptr ? "" : wait_for_branch(*branch, "commit", leading.delivery());
-    case txn::State::aborting:
+    case txn::State::rolling_back:
       branch = first("prepared");
       if (branch == nullptr) branch = first("enlisted");
       if (branch == nullptr) branch = first("preparing");
       return branch == nullptr ? "" : wait_for_branch(*branch, "roll back", leading.delivery());
-    case txn::State::aborted:
+    case txn::State::rolled_back:
       return "";
   }
   return "";

@@ -78,7 +78,7 @@ Answer OpenTransactions::decide(const Xid& xid, Transaction& transaction, std::u
   }
   if (decide.branches.empty() && !transaction.is_of_saga) {
     transaction.reason = Reason::only_read;
-    move(xid, transaction, State::aborted);
+    move(xid, transaction, State::rolled_back);
     settle(xid, transaction, {Verdict::nothing_to_commit}, transaction.branches);
     return {Verdict::nothing_to_commit};
   }
@@ -168,7 +168,7 @@ Answer OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason 
     if (branch.holds_work()) instruct(Action::rollback, xid, branch);
   }
   const std::uint32_t unfinished = transaction.unfinished();
-  move(xid, transaction, unfinished == 0 ? State::aborted : State::aborting);
+  move(xid, transaction, unfinished == 0 ? State::rolled_back : State::rolling_back);
   const Answer answer{Verdict::rolled_back, reason, unfinished};
   // A mark needs no branches.
   settle(xid, transaction, answer,
@@ -180,7 +180,7 @@ void OpenTransactions::confirm(const Xid& xid, const Preparation& preparation, A
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) return;
   const bool expected = (transaction->state == State::committing && action == Action::commit) ||
-                        (transaction->state == State::aborting && action == Action::rollback);
+                        (transaction->state == State::rolling_back && action == Action::rollback);
   if (!expected) return;
   for (OpenBranch& branch : transaction->branches) {
     if (branch.preparation != preparation || !branch.holds_work()) continue;
@@ -193,7 +193,7 @@ void OpenTransactions::confirm(const Xid& xid, const Preparation& preparation, A
 void OpenTransactions::force(const Xid& xid, const BranchName& name) {
   Transaction* transaction = table_.find(xid);
   const bool ending = transaction != nullptr &&
-                      (transaction->state == State::committing || transaction->state == State::aborting);
+                      (transaction->state == State::committing || transaction->state == State::rolling_back);
   if (!ending) return;
   for (OpenBranch& branch : transaction->branches) {
     if (branch.preparation.branch == name && branch.holds_work()) branch.standing = Standing::finished;
@@ -208,7 +208,7 @@ void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) 
     settle(xid, transaction, {Verdict::committed}, std::move(transaction.branches));
     return erase(xid, transaction);
   }
-  move(xid, transaction, State::aborted);
+  move(xid, transaction, State::rolled_back);
   settle(xid, transaction, {Verdict::rolled_back, transaction.reason}, std::move(transaction.branches));
   // If the deadline has passed already, tick() will not come by again to drop the mark.
   if (xid.deadline_ms() / due_step_ms + 1 <= due_through_) erase(xid, transaction);
@@ -233,7 +233,7 @@ void OpenTransactions::notice_deadline(const Xid& xid, Transaction& transaction)
       transaction.state == State::open || transaction.state == State::preparing ||
       (transaction.state == State::deciding && VOW_INJECTED_BUG(aborts_deciding_by_deadline));
   if (is_undecided) abort(xid, transaction, Reason::past_deadline);
-  if (transaction.state == State::aborted) erase(xid, transaction);
+  if (transaction.state == State::rolled_back) erase(xid, transaction);
 }
 
 void OpenTransactions::instruct(Action action, const Xid& xid, const OpenBranch& branch) {
@@ -284,10 +284,10 @@ std::string_view name(State state) {
       return "deciding";
     case State::committing:
       return "committing";
-    case State::aborting:
-      return "aborting";
-    case State::aborted:
-      return "aborted";
+    case State::rolling_back:
+      return "rolling_back";
+    case State::rolled_back:
+      return "rolled_back";
   }
   return "?";
 }
@@ -314,7 +314,7 @@ void OpenTransactions::check_invariants() const {
   std::size_t branches_ending = 0;
   table_.for_each([&](const Xid& xid, const Transaction& transaction) {
     ++counted[static_cast<std::size_t>(transaction.state)];
-    const bool is_mark = transaction.state == State::aborting || transaction.state == State::aborted;
+    const bool is_mark = transaction.state == State::rolling_back || transaction.state == State::rolled_back;
     if (xid.decided_in() == own_term_) {
       OfSession& session = sessions[xid.session];
       const bool is_committing = transaction.state == State::committing;
@@ -325,8 +325,8 @@ void OpenTransactions::check_invariants() const {
     switch (transaction.state) {
       case State::open:
       case State::preparing:
-      case State::aborting:
-      case State::aborted:
+      case State::rolling_back:
+      case State::rolled_back:
         VOW_CHECK(!decided, "{} is {} here, and committed on record", to_string(xid),
                   name(transaction.state));
         VOW_CHECK(xid.decided_in() == own_term_, "{} is {} in term {}", to_string(xid),
@@ -342,8 +342,8 @@ void OpenTransactions::check_invariants() const {
         VOW_CHECK(transaction.unfinished() > 0, "{} is finished and still here", to_string(xid));
         break;
     }
-    VOW_CHECK(transaction.state != State::aborted || transaction.unfinished() == 0,
-              "{} has branches to undo and is called aborted", to_string(xid));
+    VOW_CHECK(transaction.state != State::rolled_back || transaction.unfinished() == 0,
+              "{} has branches to undo and is in state rolled_back", to_string(xid));
   });
   VOW_CHECK(counted == counts_, "the states of {} transactions are counted wrongly", table_.size());
   VOW_CHECK(branches_ending == branches_ending_,

@@ -35,7 +35,7 @@ OpenBranch* find_branch(Transaction& transaction, const BranchName& name) {
 template <class OfSession>
 std::size_t& counter_of(State state, OfSession& session) {
   if (state == State::committing) return session.committing;
-  const bool is_mark = state == State::aborting || state == State::aborted;
+  const bool is_mark = state == State::rolling_back || state == State::rolled_back;
   return is_mark ? session.marks : session.undecided;
 }
 
@@ -285,7 +285,7 @@ Answer OpenTransactions::mark(const Xid& xid, Reason reason, std::uint64_t now_m
     settle(xid, Transaction(), answer, std::vector<OpenBranch>());
     return answer;
   }
-  Transaction& transaction = add(xid, State::aborted);
+  Transaction& transaction = add(xid, State::rolled_back);
   transaction.reason = reason;
   if (VOW_INJECTED_BUG(drops_marks_early)) due_[0].push_back(xid);
   settle(xid, transaction, answer, transaction.branches);
@@ -340,7 +340,7 @@ void OpenTransactions::look_round(std::uint64_t now_ms, const IsReachable& is_re
   }
   for (const Xid& xid : due) {
     Transaction& transaction = *table_.find(xid);
-    if (transaction.state != State::aborting) {
+    if (transaction.state != State::rolling_back) {
       notice_deadline(xid, transaction);
       continue;
     }
@@ -360,9 +360,9 @@ bool OpenTransactions::is_due(const Xid& xid, const Transaction& transaction, st
     case State::open:
     case State::preparing:
       return is_past(xid, now_ms);
-    case State::aborted:
+    case State::rolled_back:
       return is_past(xid, now_ms) || is_ended_with_session(xid);
-    case State::aborting:
+    case State::rolling_back:
       // Whoever fills the room for marks, and does not confirm its rollbacks, is not waited for.
       if (is_ended_with_session(xid))
         return now_ms >= xid.begin_ms + options_.unserved_ms_max || !is_served();

@@ -10,22 +10,22 @@
 //    │                            │
 //    │ rollback, deadline, refusal, or a branch that voted is not named
 //    ▼                            │
-//   aborting ◀────────────────────┴── also from deciding: it was a step of a saga, which did not want it any more
+//   rolling_back ◀────────────────┴── also from deciding: it was a step of a saga, which did not want it any more
 //    │ all that were prepared have confirmed
 //    ▼
-//   aborted ──deadline──▶ (gone; from the deadline on a commit is refused anyway)
+//   rolled_back ──deadline──▶ (gone; from the deadline on a commit is refused anyway)
 //
 //   state        performed by             what holds
 //   open         vote(), enlist()         nothing is proposed; no commit was asked for
 //   preparing    commit()                 the set of preparations is fixed; nothing enlists any more; only the
 //                                         votes of its enlisted branches are awaited
 //   deciding     commit(), vote()         exactly one Decide is proposed, and it holds exactly `branches`; only
-//                                         its own refusal, once applied, leads to aborting
+//                                         its own refusal, once applied, leads to rolling_back
 //   committing   decided()                the decision is applied; each branch is commanded until it confirms
-//   aborting     abort() and its callers  no Decide that counts was ever proposed in this term; none will be
-//   aborted      confirm()                as aborting; nothing is left to be undone
+//   rolling_back abort() and its callers  no Decide that counts was ever proposed in this term; none will be
+//   rolled_back  confirm()                as rolling_back; nothing is left to be undone
 //
-// Transactions in aborting and aborted are *marks*: they are kept until the deadline and the last
+// Transactions in rolling_back and rolled_back are *marks*: they are kept until the deadline and the last
 // confirmation, and never evicted. They are dropped no earlier than is_past() refuses by deadline. If no
 // process is there to confirm, the leader does not wait for ever (look_round).
 //
@@ -54,7 +54,7 @@
 
 namespace vow::txn {
 
-enum class State : std::uint8_t { open, preparing, deciding, committing, aborting, aborted };
+enum class State : std::uint8_t { open, preparing, deciding, committing, rolling_back, rolled_back };
 [[nodiscard]] std::string_view name(State state);
 
 enum class Ballot : std::uint8_t { prepared = 1, read_only = 2, refused = 3 };
@@ -99,7 +99,7 @@ enum class Asker : std::uint8_t {
 struct OpenOptions {
   // Sessions share the next four: share_of().
   std::size_t open_max = 200'000;           // open, preparing, deciding
-  std::size_t marks_max = 1'000'000;        // aborting and aborted
+  std::size_t marks_max = 1'000'000;        // rolling_back and rolled_back
   std::size_t decisions_max = 20'000'000;   // on record; finished ones until their deadline and a grace
   std::size_t undelivered_max = 4'000'000;  // committing
   std::size_t branches_max = 256;
@@ -162,7 +162,7 @@ struct Settled {
 
 struct Transaction {
   State state = State::open;
-  Reason reason = Reason::none;  // aborting, aborted: why
+  Reason reason = Reason::none;  // rolling_back, rolled_back: why
   bool is_of_saga = false;  // begins sagas, or is a step of one: it needs a decision, even without a branch
   EventTime decided{};
   std::vector<OpenBranch> branches;
@@ -236,7 +236,7 @@ class OpenTransactions {
   [[nodiscard]] std::size_t undecided() const {
     return count(State::open) + count(State::preparing) + count(State::deciding);
   }
-  [[nodiscard]] std::size_t marks() const { return count(State::aborting) + count(State::aborted); }
+  [[nodiscard]] std::size_t marks() const { return count(State::rolling_back) + count(State::rolled_back); }
   // The session was ended through a moment after the transaction began. For a transaction that is in the
   // table, this says nothing about the outcome.
   [[nodiscard]] bool is_ended_with_session(const Xid& xid) const;

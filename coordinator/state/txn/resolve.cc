@@ -15,8 +15,8 @@ Known known_as(State state) {
       return Known::deciding;
     case State::committing:
       return Known::committed;
-    case State::aborting:
-    case State::aborted:
+    case State::rolling_back:
+    case State::rolled_back:
       return Known::aborting;
   }
   return Known::open;

@@ -28,7 +28,7 @@ enum class Known : std::uint8_t {
   forgotten,
   open,  // or preparing
   deciding,
-  aborting,  // or aborted
+  aborting,  // rolling_back or rolled_back
   ended_with_session,
   unseen,
   ask_leader,

@@ -68,7 +68,7 @@ struct branch_seen {
 struct transaction_seen {
   std::string xid;
   std::string
-      state;  ///< "open", "preparing", "deciding", "committing", "aborting", "committed", "rolled_back"
+      state;  ///< "open", "preparing", "deciding", "committing", "rolling_back", "committed", "rolled_back"
   vow::outcome outcome = vow::outcome::unknown;
   std::vector<branch_seen> branches;
 };

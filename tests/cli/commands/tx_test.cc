@@ -95,9 +95,9 @@ Exit watched_as(txn::State state) {
     case txn::State::deciding:
       return Exit::unknown;
     case txn::State::committing:
-    case txn::State::aborting:
+    case txn::State::rolling_back:
       return Exit::degraded;
-    case txn::State::aborted:
+    case txn::State::rolled_back:
       return Exit::ok;
   }
   return Exit::error;

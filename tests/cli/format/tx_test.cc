@@ -80,8 +80,8 @@ TEST(Describe, HasASentenceForEachState) {
 }
 
 TEST(Describe, NeverSaysUndoneOfWhatIsOnlyBeingUndone) {
-  EXPECT_THAT(words_of({.state = "aborting"}), HasSubstr("not every branch has confirmed"));
-  EXPECT_THAT(words_of({.state = "aborted"}), HasSubstr("every branch has undone its work"));
+  EXPECT_THAT(words_of({.state = "rolling_back"}), HasSubstr("not every branch has confirmed"));
+  EXPECT_THAT(words_of({.state = "rolled_back"}), HasSubstr("It is rolled back: it can never commit."));
 }
 
 TEST(Describe, ExplainsTheReason) {
@@ -92,7 +92,7 @@ TEST(Describe, ExplainsTheReason) {
 }
 
 TEST(Describe, AdvisesTheOutcomeThatTheTransactionHas) {
-  EXPECT_THAT(words_of({.state = "aborting", .branches = failing_branch}), HasSubstr("b1 --rolled-back"));
+  EXPECT_THAT(words_of({.state = "rolling_back", .branches = failing_branch}), HasSubstr("b1 --rolled-back"));
   EXPECT_THAT(words_of({.state = "open", .branches = failing_branch}), Not(HasSubstr("vow tx resolve")));
 }
 
@@ -116,10 +116,10 @@ TEST(Describe, LetsNobodySteerTheTerminal) {
 TEST(IsOver, OnlyOnceNothingIsWaitedFor) {
   EXPECT_FALSE(is_over(transaction_of({.state = "open"})));
   EXPECT_FALSE(is_over(transaction_of({.state = "committing"})));
-  EXPECT_FALSE(is_over(transaction_of({.state = "aborting"})));
+  EXPECT_FALSE(is_over(transaction_of({.state = "rolling_back"})));
   EXPECT_FALSE(is_over(transaction_of({.state = "committed", .waiting_for = "the leader"})));
   EXPECT_TRUE(is_over(transaction_of({.state = "committed"})));
-  EXPECT_TRUE(is_over(transaction_of({.state = "aborted"})));
+  EXPECT_TRUE(is_over(transaction_of({.state = "rolled_back"})));
 }
 
 TEST(Table, AlignsColumnsByCharacters) {

@@ -36,8 +36,8 @@ void CellProgram::look_at(const services::Leader& leading, NodeId node) {
   sometimes(txn::State::preparing, Rare::state_preparing);
   sometimes(txn::State::deciding, Rare::state_deciding);
   sometimes(txn::State::committing, Rare::state_committing);
-  sometimes(txn::State::aborting, Rare::state_aborting);
-  sometimes(txn::State::aborted, Rare::state_aborted);
+  sometimes(txn::State::rolling_back, Rare::state_rolling_back);
+  sometimes(txn::State::rolled_back, Rare::state_rolled_back);
   if (begins && leads_) leads_(node);
 }
 

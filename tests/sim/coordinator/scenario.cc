@@ -166,7 +166,7 @@ std::optional<std::string> CellScenario::what_leader_misses() const {
   if (leader == nullptr || !coordinator_of(*leader).is_leading()) return "nobody leads";
   const services::Leader& leading = *coordinator_of(*leader).leading();
   for (const txn::State state : {txn::State::open, txn::State::preparing, txn::State::deciding,
-                                 txn::State::committing, txn::State::aborting}) {
+                                 txn::State::committing, txn::State::rolling_back}) {
     if (leading.transactions().open().count(state) > 0)
       return fmt::format("{} transactions are {}", leading.transactions().open().count(state),
                          txn::name(state));

@@ -34,7 +34,7 @@ class AnUnconfirmedRollback : public ::testing::Test {
 
 TEST_F(AnUnconfirmedRollback, ThatNobodyIsThereToUndoIsLetGoAMinutePastItsDeadline) {
   look_round(given_up_ms - 1);
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
   look_round(given_up_ms);
   EXPECT_EQ(leader.state(), "unseen");
   const auto settled = leader.output().settled;
@@ -47,7 +47,7 @@ TEST_F(AnUnconfirmedRollback, ThatNobodyIsThereToUndoIsLetGoAMinutePastItsDeadli
 TEST_F(AnUnconfirmedRollback, IsNotLetGoWhileAProcessIsThereThatCouldUndoSomeOfIt) {
   served = "b";
   look_round(given_up_ms + 1'000 * hour_ms);
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
   leader.table.confirm(leader.xid, {branch("b"), Nonce()}, Action::rollback);
   look_round(given_up_ms + 1'000 * hour_ms);
   EXPECT_EQ(leader.state(), "unseen");
@@ -138,7 +138,7 @@ TEST_F(ASessionWithTooManyMarks, IsWaitedForNoLongerThanAMinuteToUndoItsWork) {
       leader.table.look_round(now_ms, [](const OpenBranch&) { return true; });
   };
   look_round_at(begin_ms + 59'999);
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
   look_round_at(begin_ms + 60'000);
   EXPECT_EQ(leader.state(), "unseen") << "its process is there, and never says that it has undone its work";
   EXPECT_EQ(leader.outcome(prep("a")).verdict, Verdict::rolled_back);
@@ -203,7 +203,7 @@ TEST(AFarDeadline, IsNoticedAllTheSame) {
   look_round(leader.xid.deadline_ms() - 1);
   EXPECT_EQ(leader.state(), "open");
   look_round(leader.xid.deadline_ms());
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
   leader.confirm(prep("a"), Action::rollback);
   look_round(leader.xid.deadline_ms() + 1);
   EXPECT_EQ(leader.state(), "unseen");

@@ -112,7 +112,7 @@ TEST_F(ACommit, PastItsDeadlineAborts) {
 
 TEST_F(ACommit, OfAnUnseenTransactionLeavesAMark) {
   EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::vote_missing));
-  EXPECT_EQ(leader.state(), "aborted");
+  EXPECT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leader.vote(prep("a")).verdict, Verdict::rolled_back) << "a vote that arrives late";
 }
 
@@ -143,7 +143,7 @@ TEST_F(ACommit, OfNoBranchAtAllHasNothingToCommit) { EXPECT_EQ(leader.commit({})
 TEST_F(ACommit, ThatHadNothingToCommitLeavesAMarkAgainstLateVotes) {
   (void)leader.vote(prep("a"), Ballot::read_only);
   (void)leader.commit({prep("a")});
-  EXPECT_EQ(leader.state(), "aborted");
+  EXPECT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leader.vote(prep("b")).verdict, Verdict::rolled_back);
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), nothing_to_commit);
   EXPECT_THAT(leader.output().propose, IsEmpty());
@@ -216,12 +216,12 @@ TEST_F(Preparing, TellsItsInitiatorIfThereWasNothingToCommitAfterAll) {
 
 TEST_F(Preparing, AbortsIfAVoteRefuses) {
   EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11, Ballot::refused).reason, Reason::vote_refused);
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
 }
 
 TEST_F(Preparing, AbortsAtItsDeadline) {
   leader.time_is(well_past_ms);
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
   EXPECT_EQ(leader.outcome(), rolled_back(Reason::past_deadline, 2));
 }
 
@@ -231,7 +231,7 @@ TEST_F(Preparing, AbortsWhenItsInitiatorAsksForIt) {
 
 TEST_F(Preparing, AbortsIfTheBranchWasLostAndIsMadeAnew) {
   EXPECT_EQ(leader.enlist("s", 12).reason, Reason::enlistment_differs);
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
 }
 
 TEST_F(Preparing, TakesNoBranchThatWasNotNamedAndAbortsNothing) {

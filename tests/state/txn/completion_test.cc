@@ -19,7 +19,7 @@ TEST_F(ARollback, OfAnOpenTransactionAbortsItAndTellsWhoPrepared) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"), Ballot::read_only);
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::asked, 1));
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
   const auto output = leader.output();
   ASSERT_THAT(output.instruct, SizeIs(1)) << "a branch that only read has left";
   EXPECT_EQ(output.instruct[0].action, Action::rollback);
@@ -34,12 +34,12 @@ TEST_F(ARollback, TellsEnlistedBranchesToo) {
   ASSERT_THAT(instruct, SizeIs(1));
   EXPECT_EQ(instruct[0].preparation, prep("s", 0));
   leader.confirm(prep("s", 0), Action::rollback);
-  EXPECT_EQ(leader.state(), "aborted");
+  EXPECT_EQ(leader.state(), "rolled_back");
 }
 
 TEST_F(ARollback, OfAnUnseenTransactionLeavesAMark) {
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::asked));
-  EXPECT_EQ(leader.state(), "aborted");
+  EXPECT_EQ(leader.state(), "rolled_back");
   const auto settled = leader.output().settled;
   ASSERT_THAT(settled, SizeIs(1));
   EXPECT_TRUE(settled[0].finished) << "nothing is left to be undone";
@@ -123,7 +123,7 @@ TEST_F(AQuestion, OfAnOpenTransactionIsAnsweredOpenAndChangesNothing) {
 
 TEST_F(AQuestion, OfABranchThatIsInvolvedMarksWhatIsUnseenAndThenAnswers) {
   EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::outcome_asked));
-  EXPECT_EQ(leader.state(), "aborted");
+  EXPECT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::outcome_asked)) << "its vote may arrive late";
 }
 

@@ -20,7 +20,7 @@ TEST_F(TheDeadline, AbortsWhatIsOpen) {
   leader.time_is(deadline_ms - 1);
   EXPECT_EQ(leader.state(), "open");
   leader.time_is(well_past_ms);
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
   const auto output = leader.output();
   ASSERT_THAT(output.instruct, SizeIs(1));
   EXPECT_EQ(output.instruct[0].action, Action::rollback);
@@ -61,7 +61,7 @@ TEST_F(TheDeadline, OfManyAreAllNoticedInTime) {
   }
   std::size_t ticks = 0;
   for (; leader.table.count(State::open) > 0 && ticks < 100; ++ticks) leader.time_is(deadline_ms + 2 * many);
-  EXPECT_EQ(leader.table.count(State::aborting), many);
+  EXPECT_EQ(leader.table.count(State::rolling_back), many);
   EXPECT_GT(ticks, 1u) << "no single tick does all of it";
 }
 
@@ -72,7 +72,7 @@ class AMark : public TheDeadline {};
 TEST_F(AMark, IsKeptUntilTheDeadline) {
   (void)leader.rollback();
   leader.time_is(deadline_ms - 1);
-  EXPECT_EQ(leader.state(), "aborted");
+  EXPECT_EQ(leader.state(), "rolled_back");
   leader.time_is(well_past_ms);
   EXPECT_EQ(leader.state(), "unseen");
 }
@@ -103,7 +103,7 @@ TEST_F(AMark, OfAnAbortIsKeptUntilTheLastConfirmationEvenPastTheDeadline) {
   (void)leader.rollback();
   leader.confirm(prep("a"), Action::rollback);
   leader.time_is(well_past_ms);
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
   EXPECT_EQ(leader.outcome(), rolled_back(Reason::asked, 1));
   leader.confirm(prep("b"), Action::rollback);
   EXPECT_EQ(leader.state(), "unseen");
@@ -116,7 +116,7 @@ TEST_F(AMark, OfAnAbortIsKeptUntilTheDeadlineEvenPastTheLastConfirmation) {
   (void)leader.vote(prep("a"));
   (void)leader.rollback();
   leader.confirm(prep("a"), Action::rollback);
-  EXPECT_EQ(leader.state(), "aborted");
+  EXPECT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::asked));
   leader.time_is(well_past_ms);
   EXPECT_EQ(leader.state(), "unseen");

@@ -121,10 +121,10 @@ TEST_F(Resolving, OneBeingPreparedIsOpen) {
 TEST_F(Resolving, AnAbortingAndAnAbortedOneAreAborting) {
   (void)leader.vote(prep("a"));
   (void)leader.rollback();
-  ASSERT_EQ(leader.state(), "aborting");
+  ASSERT_EQ(leader.state(), "rolling_back");
   EXPECT_EQ(leading(), Known::aborting);
   leader.confirm(prep("a"), Action::rollback);
-  ASSERT_EQ(leader.state(), "aborted");
+  ASSERT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leading(), Known::aborting);
 }
 

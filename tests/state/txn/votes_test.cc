@@ -44,7 +44,7 @@ TEST_F(AVote, WithAnotherBallotThanBeforeAborts) {
   Leader other;
   (void)other.vote(prep("a"), Ballot::read_only);
   EXPECT_EQ(other.vote(prep("a"), Ballot::prepared), rolled_back(Reason::vote_differs));
-  EXPECT_EQ(other.state(), "aborted");
+  EXPECT_EQ(other.state(), "rolled_back");
 }
 
 TEST_F(AVote, ThatRefusesAbortsAllOthers) {
@@ -58,7 +58,7 @@ TEST_F(AVote, ThatRefusesAbortsAllOthers) {
 
 TEST_F(AVote, ThatRefusesBeforeAnythingElseIsHeardLeavesAMark) {
   EXPECT_EQ(leader.vote(prep("a"), Ballot::refused), rolled_back(Reason::vote_refused));
-  EXPECT_EQ(leader.state(), "aborted");
+  EXPECT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leader.vote(prep("b")), rolled_back(Reason::vote_refused));
 }
 
@@ -120,7 +120,7 @@ TEST_F(AVote, PastTheDeadlineAbortsWhatIsOpen) {
   (void)leader.vote(prep("a"));
   leader.now_ms = deadline_ms;
   EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::past_deadline, 1));
-  EXPECT_EQ(leader.state(), "aborting");
+  EXPECT_EQ(leader.state(), "rolling_back");
 }
 
 TEST_F(AVote, AnInstantBeforeTheDeadlineIsTaken) {
