@@ -14,9 +14,9 @@
 #include <memory>
 #include <vector>
 
+#include "coordinator/service/context/replica.h"
 #include "coordinator/service/coordinator.h"
-#include "coordinator/service/leader.h"
-#include "coordinator/service/replica.h"
+#include "coordinator/service/leader/leader.h"
 #include "coordinator/service/types/recent_sagas.h"
 
 namespace vow::services {

@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "coordinator/node/boot.h"
-#include "coordinator/service/replica.h"
+#include "coordinator/service/context/replica.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::server {

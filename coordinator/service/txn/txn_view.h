@@ -1,7 +1,7 @@
 // A transaction as people are shown it, with one sentence on what it waits for.
 #pragma once
 
-#include "coordinator/service/leader.h"
+#include "coordinator/service/leader/leader.h"
 #include "coordinator/service/types/recent_transactions.h"
 #include "coordinator/service/types/requests.h"
 

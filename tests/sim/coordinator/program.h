@@ -4,8 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "coordinator/service/context/replica.h"
 #include "coordinator/service/node_coordinator.h"
-#include "coordinator/service/replica.h"
 #include "tests/sim/program.h"
 #include "tests/sim/world.h"
 

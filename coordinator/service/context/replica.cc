@@ -1,4 +1,4 @@
-#include "coordinator/service/replica.h"
+#include "coordinator/service/context/replica.h"
 
 #include "coordinator/common/base/check.h"
 #include "coordinator/node/batch.h"

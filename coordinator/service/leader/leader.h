@@ -4,7 +4,7 @@
 //   calls ──▶ a part ──▶ records ──▶ the log ──▶ applied() ──▶ the part ──▶ answers
 //                  └───▶ work for participants ──▶ delivery ──▶ what they confirm ──▶ the part
 //
-// Transactions are such a part (txn/txn_service.h), and so are sagas (saga/saga_service.h) and locks (lock/lock_manager.h). They have
+// Transactions are such a part (txn_service.h), and so are sagas (saga_service.h) and locks (lock_service.h). They have
 // the same functions, as far as they need them: for what clients ask, carry_out(), tick(), end(), for what was applied,
 // and for what was confirmed.
 //
@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "coordinator/service/context/leader_context.h"
-#include "coordinator/service/lock/lock_manager.h"
+#include "coordinator/service/lock/lock_service.h"
 #include "coordinator/service/saga/saga_service.h"
 #include "coordinator/service/txn/deadlock_detector.h"
 #include "coordinator/service/txn/txn_service.h"

@@ -1,4 +1,4 @@
-#include "coordinator/service/leader.h"
+#include "coordinator/service/leader/leader.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "coordinator/service/replica.h"
+#include "coordinator/service/context/replica.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
-#include "coordinator/service/lock/lock_manager.h"
-
 #include <algorithm>
+
+#include "coordinator/service/lock/lock_service.h"
 
 namespace vow::services {
 
