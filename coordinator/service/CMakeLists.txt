@@ -6,7 +6,7 @@ vow_library(service_types
 
 # How instructions reach participants: pure, and used by the simulator too.
 vow_library(delivery
-  SOURCES delivery/load_balancer.cc delivery/delivery.cc delivery/delivery_sessions.cc delivery/delivery_state.cc delivery/delivery_tick.cc delivery/pending_commands.cc
+  SOURCES delivery/load_balancer.cc delivery/delivery.cc delivery/delivery_sessions.cc delivery/delivery_state.cc delivery/pending_commands.cc
   DEPENDS txn
   LINKS vow_thrift_client)
 

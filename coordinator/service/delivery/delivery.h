@@ -40,44 +40,17 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
-#include <map>
-#include <optional>
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/backoff.h"
 #include "coordinator/common/base/random.h"
-#include "coordinator/service/delivery/pending_commands.h"
-#include "coordinator/service/delivery/resources.h"
-#include "coordinator/service/delivery/sessions.h"
-#include "coordinator/service/delivery/timer_wheel.h"
-#include "coordinator/service/types/requests.h"
+#include "coordinator/service/delivery/delivery_state.h"
 
 namespace vow::services {
 
-struct DeliveryOptions {
-  std::uint64_t session_expires_ms = 10'000;  // of silence
-  std::uint64_t cut_off_expires_ms = 1'000;   // once its connection has closed
-  std::uint64_t poll_wait_ms_max = 60'000;    // a held poll counts as a sign of life for at most this long
-  std::uint64_t report_timeout_ms = 5'000;
-  std::uint64_t queued_ms_max = 10'000;  // for a session that does not take it; then another one gets it
-  BackoffOptions backoff;
-  std::size_t in_flight_max = 10'000;  // for one session
-  std::size_t assigned_max = 20'000;   // for one session, with what is queued for it
-  std::size_t backlog_max = 1'000'000;
-  std::uint32_t voter_failures_max = 3;  // then the other instances are tried
-  std::size_t error_size_max = 500;
-  // How many commands to move or hand out, and resources to look at, in each part of a turn; the next one
-  // continues there.
-  std::size_t steps_at_once = 5'000;
-  Policy policy = Policy::round_robin;
-  std::map<std::string, Policy> policies;  // of single resources
-};
-
-class Delivery {
+class Delivery : public DeliveryState {
  public:
-  Delivery(const DeliveryOptions& options, Random random)
-      : options_(options), random_(random), wheel_(options.backoff.cap_ms) {}
+  Delivery(const DeliveryOptions& options, Random random) : DeliveryState(options), random_(random) {}
 
   // --- sessions. The caller chooses their numbers and limits how many there are.
   void open(txn::SessionNumber session, const OpenSession& request, std::uint64_t now_ms);
@@ -135,45 +108,9 @@ class Delivery {
     return is_behind_ || !orphans_.empty() || !freed_.empty() || !ready_.empty();
   }
 
-  // --- looking
-  // The resource has as many undelivered commands as is allowed, so new votes for it should be refused.
-  [[nodiscard]] bool is_overloaded(const std::string& resource) const;
-  [[nodiscard]] std::size_t undelivered() const { return table_.size(); }
-  [[nodiscard]] std::size_t session_count() const { return sessions_.size(); }
-  // Whether a process is here that runs sagas under this number.
-  [[nodiscard]] bool has_owner(std::uint64_t owner) const { return owners_.contains(owner); }
-  [[nodiscard]] bool has_session(txn::SessionNumber session) const { return sessions_.has(session); }
-
-  // What the session's process calls itself; empty: there is no such session.
-  [[nodiscard]] std::string process_of(txn::SessionNumber session) const;
-
-  struct Progress {
-    Place place = Place::waiting;
-    txn::Action action = txn::Action::commit;
-    std::uint32_t attempts = 0;
-    std::string last_error;
-    std::uint64_t next_attempt_in_ms = 0;  // backing off
-    txn::SessionNumber session;            // queued, in flight: who has it
-    bool operator==(const Progress&) const = default;
-  };
-  // None if there is nothing to deliver to that branch.
-  [[nodiscard]] std::optional<Progress> for_branch(const txn::Xid& xid,
-                                                   const txn::Preparation& preparation) const;
-  [[nodiscard]] std::size_t instances_of(const std::string& resource) const;
-  [[nodiscard]] std::size_t resource_count() const { return resources_.size(); }
-  // How many of them have an instance, and how many would have one with these.
-  [[nodiscard]] std::size_t served_count() const { return served_; }
-  [[nodiscard]] std::size_t served_count_with(const std::vector<Served>& serves) const;
-  // By number. All lists of served resources together have at most `served_shown_max` names.
-  static constexpr std::size_t served_shown_max = 50'000;
-  [[nodiscard]] std::vector<SessionShown> sessions(std::uint64_t now_ms) const;
-  [[nodiscard]] std::vector<ResourceShown> resources(std::uint64_t now_ms) const;  // by name
-  void check_invariants() const;
-
  private:
   void pass(std::uint64_t now_ms) { now_ms_ = std::max(now_ms_, now_ms); }
   [[nodiscard]] Resources::Number resource_number(const std::string& name);
-  [[nodiscard]] bool has_room(const Load& load) const { return load.outstanding < options_.assigned_max; }
 
   // How one record moves (delivery.cc).
   void assign(Slot slot);
@@ -216,27 +153,8 @@ class Delivery {
   void remove(Session& session, bool lost = false);
   void remove_instance(const ServedResource& served);
 
-  void check_places() const;
-  void check_instances() const;
-
-  const DeliveryOptions options_;
   Random random_;
-  std::uint64_t now_ms_ = 0;  // as last told
-  UndeliveredTable table_;
-  Resources resources_;
-  std::size_t served_ = 0;  // of them, those with an instance
-  Sessions sessions_;
-  std::map<std::uint64_t, std::size_t> owners_;  // how many sessions each has
-  BackoffWheel wheel_;
-  // The commands of sessions that have ended, until they are passed on.
-  struct Orphans {
-    PlaceList in_flight;
-    PlaceList queue;
-    std::optional<std::string> lost;  // the process, if it fell silent; none: it has closed the session
-  };
-  std::map<txn::SessionNumber, Orphans> orphans_;
   std::deque<txn::SessionNumber> ready_;  // may get an answer
-  std::deque<txn::SessionNumber> freed_;  // may take more
   std::size_t steps_left_ = 0;            // of this part of the turn
   bool is_behind_ = false;                // more may be due than was carried out
   Output output_;

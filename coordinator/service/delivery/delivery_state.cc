@@ -1,15 +1,14 @@
-// What people may see of a delivery, and what must hold in it.
+#include "coordinator/service/delivery/delivery_state.h"
+
 #include <algorithm>
 #include <cmath>
 #include <map>
 #include <span>
 
-#include "coordinator/service/delivery/delivery.h"
-
 namespace vow::services {
 
-std::optional<Delivery::Progress> Delivery::for_branch(const txn::Xid& xid,
-                                                       const txn::Preparation& preparation) const {
+std::optional<DeliveryState::Progress> DeliveryState::for_branch(const txn::Xid& xid,
+                                                                 const txn::Preparation& preparation) const {
   const Slot slot = table_.find(xid, preparation);
   if (slot == no_slot) return std::nullopt;
   const Undelivered& record = table_[slot];
@@ -27,24 +26,29 @@ std::optional<Delivery::Progress> Delivery::for_branch(const txn::Xid& xid,
   return progress;
 }
 
-std::string Delivery::process_of(txn::SessionNumber number) const {
+bool DeliveryState::is_overloaded(const std::string& name) const {
+  const auto number = resources_.find(name);
+  return number && resources_[*number].all.size() >= options_.backlog_max;
+}
+
+std::string DeliveryState::process_of(txn::SessionNumber number) const {
   const Session* const session = sessions_.find(number);
   return session == nullptr ? std::string() : session->process;
 }
 
-std::size_t Delivery::instances_of(const std::string& name) const {
+std::size_t DeliveryState::instances_of(const std::string& name) const {
   const auto number = resources_.find(name);
   return number ? resources_[*number].instances.size() : 0;
 }
 
-std::size_t Delivery::served_count_with(const std::vector<Served>& serves) const {
+std::size_t DeliveryState::served_count_with(const std::vector<Served>& serves) const {
   return served_ +
          static_cast<std::size_t>(std::count_if(serves.begin(), serves.end(), [&](const Served& served) {
            return instances_of(served.resource) == 0;
          }));
 }
 
-std::vector<SessionShown> Delivery::sessions(std::uint64_t now_ms) const {
+std::vector<SessionShown> DeliveryState::sessions(std::uint64_t now_ms) const {
   now_ms = std::max(now_ms, now_ms_);
   std::vector<const Session*> all;
   for (const auto& [number, session] : sessions_.all()) all.push_back(&session);
@@ -73,7 +77,7 @@ std::vector<SessionShown> Delivery::sessions(std::uint64_t now_ms) const {
   return shown;
 }
 
-std::vector<ResourceShown> Delivery::resources(std::uint64_t now_ms) const {
+std::vector<ResourceShown> DeliveryState::resources(std::uint64_t now_ms) const {
   now_ms = std::max(now_ms, now_ms_);
   std::vector<ResourceShown> shown;
   resources_.for_each([&](const Resource& resource) {
@@ -100,7 +104,7 @@ std::vector<ResourceShown> Delivery::resources(std::uint64_t now_ms) const {
   return shown;
 }
 
-void Delivery::check_places() const {
+void DeliveryState::check_places() const {
   std::size_t in_backlogs = 0;
   std::size_t waiting = 0;
   resources_.for_each([&](const Resource& resource) {
@@ -139,7 +143,7 @@ void Delivery::check_places() const {
             table_.size());
 }
 
-void Delivery::check_invariants() const {
+void DeliveryState::check_invariants() const {
   check_places();
   std::map<Place, std::size_t> places;
   table_.for_each([&](Slot slot, const Undelivered& record) {
@@ -163,7 +167,7 @@ void Delivery::check_invariants() const {
   check_instances();
 }
 
-void Delivery::check_instances() const {
+void DeliveryState::check_instances() const {
   std::size_t instances = 0;
   std::size_t serves = 0;
   for (const auto& [number, session] : sessions_.all()) {
