@@ -15,6 +15,6 @@ vow_library(service
   SOURCES
     coordinator_loop.cc txn/deadlock_detector.cc types/recent_transactions.cc leader/leader.cc types/limits.cc lock/lock_service.cc lock/lock_background.cc
     status/status_service.cc node_coordinator.cc admin/admin_service.cc context/replica.cc
-    saga/saga_service.cc saga/dynamic_sagas.cc saga/saga_view.cc txn/txn_view.cc saga/http_step_client.cc txn/txn_service.cc txn/txn_background.cc txn/outcome_waiters.cc
+    saga/saga_service.cc saga/dynamic_sagas.cc saga/saga_view.cc txn/txn_view.cc saga/http_step_client.cc saga/http_step_executor.cc saga/session_step_executor.cc txn/txn_service.cc txn/txn_background.cc txn/outcome_waiters.cc
     status/diagnostics.cc status/contention.cc status/time_series.cc status/monitor.cc
   DEPENDS delivery service_types machine node)

@@ -67,7 +67,7 @@ class NodeCoordinatorTest : public ::testing::Test {
     return polled.value_or(Polled());
   }
   void report_done(txn::SessionNumber session, const Command& command) {
-    coordinator().report(session, {command.xid, command.preparation, command.action, true, {}, false});
+    coordinator().report(session, {command.xid, command.key, command.action, true, {}, false});
   }
   Verdict outcome(const txn::Xid& xid, txn::Asker asker = txn::Asker::watcher) {
     return coordinator().outcome(xid, std::nullopt, asker).verdict;

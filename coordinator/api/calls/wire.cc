@@ -20,6 +20,32 @@ txn::Preparation preparation(const std::string& branch, std::int64_t nonce) {
   return {*txn::BranchName::from(branch), txn::Nonce(static_cast<std::uint64_t>(nonce))};
 }
 
+// The wire format identifies a step like a branch. The name holds the saga and the step, and the nonce holds the
+// attempt above two flag bits.
+constexpr std::uint64_t compensates_bit = 1, was_done_bit = 2, attempt_shift = 2;
+
+txn::Preparation encode_key(const services::WorkKey& key) {
+  if (!key.is_step()) return key.preparation();
+  const services::StepKey& step = key.step();
+  return {sagas::branch_of({step.saga, step.step}),
+          txn::Nonce(std::uint64_t{step.attempt} << attempt_shift | (step.was_done ? was_done_bit : 0) |
+                     (step.compensates ? compensates_bit : 0))};
+}
+
+// Returns a branch key unless `encoded` is exactly the encoding of a step, so a malformed key matches no step.
+services::WorkKey decode_key(const txn::Preparation& encoded) {
+  if (!encoded.branch.is_saga_step()) return encoded;
+  const sagas::StepName name = sagas::step_named(encoded.branch);
+  const std::uint64_t nonce = encoded.nonce.value();
+  const services::StepKey step{.saga = static_cast<std::uint8_t>(name.nth_saga),
+                               .step = static_cast<std::uint16_t>(name.step),
+                               .attempt = static_cast<std::uint32_t>(nonce >> attempt_shift),
+                               .compensates = (nonce & compensates_bit) != 0,
+                               .was_done = (nonce & was_done_bit) != 0};
+  if (encode_key(step) != encoded) return encoded;
+  return step;
+}
+
 Result<sagas::Definition, std::string> read_saga(const wire::NewSaga& from) {
   auto object = json::parse_object(from.saga);
   if (!object) return Failure{object.error()};
@@ -113,7 +139,7 @@ Result<Reports, std::string> from_wire(wire::Reports& from) {
   to.reports.reserve(from.reports.size());
   for (wire::Report& each : from.reports) {
     to.reports.push_back({.xid = xid_in(each.xid),
-                          .preparation = preparation(each.preparation.branch, each.preparation.nonce),
+                          .key = decode_key(preparation(each.preparation.branch, each.preparation.nonce)),
                           .action = static_cast<txn::Action>(each.action),
                           .done = each.done,
                           .error = each.error.substr(0, error_bytes_max),
@@ -133,8 +159,9 @@ wire::Polled to_wire(const services::Polled& from) {
     wire::Command& command = to.commands.emplace_back();
     command.action = static_cast<wire::Action::type>(each.action);
     command.xid = to_string(each.xid);
-    command.preparation.branch = each.preparation.branch.view();
-    command.preparation.nonce = number(each.preparation.nonce.value());
+    const txn::Preparation key = encode_key(each.key);
+    command.preparation.branch = key.branch.view();
+    command.preparation.nonce = number(key.nonce.value());
     command.resource = each.resource;
     command.attempt = static_cast<std::int32_t>(each.attempt & 0x7fffffff);
     if (!each.step) continue;

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -36,6 +37,9 @@ class LeaderContext {
   const machine::Machine& machine;
   History& history;
   Delivery delivery;
+
+  // Returns a token that expires with the leader, for callbacks that may outlive it.
+  [[nodiscard]] std::weak_ptr<void> lifetime() const { return lifetime_; }
 
   // --- time
   void now(txn::Moment now) { now_ = now; }
@@ -76,6 +80,7 @@ class LeaderContext {
   [[nodiscard]] const Refusals& refusals() const { return refusals_; }
 
  private:
+  const std::shared_ptr<void> lifetime_ = std::make_shared<char>();
   Propose propose_;
   txn::Moment now_;
   txn::TermClock clock_;

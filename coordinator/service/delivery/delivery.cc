@@ -20,38 +20,51 @@ void Delivery::instruct(const txn::Instruction& instruction, std::uint64_t now_m
   bool is_known = false;
   table_.for_each_of(instruction.xid, [&](Slot slot) {
     const Undelivered& record = table_[slot];
-    if (record.branch != instruction.preparation.branch) return;
+    if (!record.key.is_branch(instruction.preparation.branch)) return;
     if (record.action == txn::Action::prepare && instruction.action != txn::Action::prepare)
       return drop(slot);
-    if (record.nonce != instruction.preparation.nonce) return;
+    if (record.key != instruction.preparation) return;
     VOW_CHECK(record.action == instruction.action, "branch {} of {} was told to {} and now is to {}",
-              record.branch.view(), to_string(record.xid), name(record.action), name(instruction.action));
+              instruction.preparation.branch.view(), to_string(record.xid), name(record.action),
+              name(instruction.action));
     is_known = true;
   });
   if (is_known) return;
+  add(instruction.xid, instruction.preparation, instruction.action, instruction.resource,
+      instruction.session);
+}
 
-  const Slot slot = table_.add(instruction.xid, instruction.preparation);
+void Delivery::instruct(const txn::Xid& xid, const StepKey& step, const std::string& resource,
+                        std::uint64_t now_ms) {
+  pass(now_ms);
+  if (table_.find(xid, step) != no_slot) return;
+  add(xid, step, step.compensates ? txn::Action::undo_step : txn::Action::do_step, resource, {});
+}
+
+void Delivery::add(const txn::Xid& xid, const WorkKey& key, txn::Action action, const std::string& resource,
+                   txn::SessionNumber voter) {
+  const Slot slot = table_.add(xid, key);
   Undelivered& record = table_[slot];
-  record.action = instruction.action;
+  record.action = action;
   record.since_ms = now_ms_;
-  record.voter = static_cast<std::uint32_t>(instruction.session.value());
-  record.resource = resource_number(instruction.resource);
+  record.voter = static_cast<std::uint32_t>(voter.value());
+  record.resource = resource_number(resource);
   resources_[record.resource].all.push_back(table_, slot);
   assign(slot);
 }
 
 void Delivery::forget(const txn::Xid& xid) {
   table_.for_each_of(xid, [&](Slot slot) {
-    if (!is_of_saga(table_[slot].action)) drop(slot);
+    if (!table_[slot].key.is_step()) drop(slot);
   });
 }
 
-void Delivery::forget(const txn::Xid& xid, const txn::Preparation& preparation) {
-  if (const Slot slot = table_.find(xid, preparation); slot != no_slot) drop(slot);
+void Delivery::forget(const txn::Xid& xid, const WorkKey& key) {
+  if (const Slot slot = table_.find(xid, key); slot != no_slot) drop(slot);
 }
 
 void Delivery::was_not_sent(const Command& command) {
-  const Slot slot = table_.find(command.xid, command.preparation);
+  const Slot slot = table_.find(command.xid, command.key);
   if (slot == no_slot || table_[slot].place != Place::in_flight) return;
   --table_[slot].attempts;
   leave_place(slot);
@@ -60,7 +73,7 @@ void Delivery::was_not_sent(const Command& command) {
 
 void Delivery::forget(const txn::Xid& xid, const txn::BranchName& branch) {
   table_.for_each_of(xid, [&](Slot slot) {
-    if (table_[slot].branch == branch) drop(slot);
+    if (table_[slot].key.is_branch(branch)) drop(slot);
   });
 }
 
@@ -78,7 +91,7 @@ bool Delivery::retry(const txn::Xid& xid, std::uint64_t now_ms) {
 
 void Delivery::report(txn::SessionNumber number, const Report& report, std::uint64_t now_ms) {
   pass(now_ms);
-  const Slot slot = table_.find(report.xid, report.preparation);
+  const Slot slot = table_.find(report.xid, report.key);
   if (slot == no_slot) return;
   const Undelivered& record = table_[slot];
   if (record.action != report.action && !VOW_INJECTED_BUG(report_of_another_action_counts)) return;
@@ -90,7 +103,7 @@ void Delivery::report(txn::SessionNumber number, const Report& report, std::uint
     session->last_sign_ms = now_ms_;
     if (is_in_hand) session->load.took(now_ms_ - record.when_ms);
   }
-  if (is_of_saga(record.action)) {
+  if (record.key.is_step()) {
     step_ended(slot, report);
   } else if (report.done) {
     confirm(slot);
@@ -115,7 +128,7 @@ void Delivery::step_lost(Slot slot, const std::string& process) {
   const Undelivered& record = table_[slot];
   Report report;
   report.xid = record.xid;
-  report.preparation = record.preparation();
+  report.key = record.key;
   report.action = record.action;
   report.error = process + " was at work on it, and is gone or cut off";
   output_.steps.push_back(std::move(report));
@@ -124,7 +137,7 @@ void Delivery::step_lost(Slot slot, const std::string& process) {
 
 void Delivery::confirm(Slot slot) {
   const Undelivered& record = table_[slot];
-  output_.confirmed.push_back({record.xid, record.preparation(), record.action});
+  output_.confirmed.push_back({record.xid, record.key.preparation(), record.action});
   resources_[record.resource].count_done(now_ms_ - record.since_ms);
   drop(slot);
 }
@@ -285,7 +298,7 @@ void Delivery::pass_on_left() {
       for (; !list->empty(); step()) {
         if (!may_go_on()) return;
         const Slot slot = list->front();
-        if (list == &left.in_flight && is_of_saga(table_[slot].action) && left.lost) {
+        if (list == &left.in_flight && table_[slot].key.is_step() && left.lost) {
           step_lost(slot, *left.lost);
           continue;
         }

@@ -68,9 +68,11 @@ class Delivery : public DeliveryState {
   // --- instructions
   // A commit or rollback takes the place of `prepare` for the same branch. A repetition changes nothing.
   void instruct(const txn::Instruction& instruction, std::uint64_t now_ms);
+  // Queues an attempt at a step of a saga that `xid` began. Idempotent.
+  void instruct(const txn::Xid& xid, const StepKey& step, const std::string& resource, std::uint64_t now_ms);
   void forget(const txn::Xid& xid);  // but not the steps of its sagas
   void forget(const txn::Xid& xid, const txn::BranchName& branch);
-  void forget(const txn::Xid& xid, const txn::Preparation& preparation);
+  void forget(const txn::Xid& xid, const WorkKey& key);
   // The command, which has been handed out, was not sent after all. It comes with the next poll.
   void was_not_sent(const Command& command);
   // Retries now the commands of this transaction that back off. False if it has no commands here.
@@ -113,6 +115,8 @@ class Delivery : public DeliveryState {
   [[nodiscard]] Resources::Number resource_number(const std::string& name);
 
   // How one record moves (delivery.cc).
+  void add(const txn::Xid& xid, const WorkKey& key, txn::Action action, const std::string& resource,
+           txn::SessionNumber voter);
   void assign(Slot slot);
   void assign_waiting(Resource& resource);
   [[nodiscard]] Session* choose(const Undelivered& record);

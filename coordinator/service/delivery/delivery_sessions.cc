@@ -128,7 +128,7 @@ void Delivery::hand_out(Session& session) {
     record.when_ms = now_ms_;
     ++record.attempts;
     commands.push_back(
-        {record.action, record.xid, record.preparation(), resources_[record.resource].name, record.attempts});
+        {record.action, record.xid, record.key, resources_[record.resource].name, record.attempts});
   }
   step(count);
   answer(session, Answered::End::commands, std::move(commands));
@@ -169,7 +169,7 @@ void Delivery::report_overdue(Session& session, Slot slot) {
   Undelivered& record = table_[slot];
   session.load.took(now_ms_ - record.when_ms);
   leave_place(slot);
-  if (is_of_saga(record.action)) {
+  if (record.key.is_step()) {
     record.voter = record.holder;  // it may still be at work
   } else {
     count_failure(record, fmt::format("session {} ({}) did not report within {} ms", session.number.value(),

@@ -7,9 +7,9 @@
 
 namespace vow::services {
 
-std::optional<DeliveryState::Progress> DeliveryState::for_branch(const txn::Xid& xid,
-                                                                 const txn::Preparation& preparation) const {
-  const Slot slot = table_.find(xid, preparation);
+std::optional<DeliveryState::Progress> DeliveryState::progress_of(const txn::Xid& xid,
+                                                                  const WorkKey& key) const {
+  const Slot slot = table_.find(xid, key);
   if (slot == no_slot) return std::nullopt;
   const Undelivered& record = table_[slot];
   Progress progress{.place = record.place,
@@ -83,8 +83,7 @@ std::vector<ResourceShown> DeliveryState::resources(std::uint64_t now_ms) const 
   resources_.for_each([&](const Resource& resource) {
     // A saga's step may take long.
     const Undelivered* const oldest = resource.all.empty() ? nullptr : &table_[resource.all.front()];
-    const bool waits =
-        oldest != nullptr && !(is_of_saga(oldest->action) && oldest->place == Place::in_flight);
+    const bool waits = oldest != nullptr && !(oldest->key.is_step() && oldest->place == Place::in_flight);
     const std::uint64_t since_ms = waits ? oldest->since_ms : now_ms;
     ResourceShown& one = shown.emplace_back();
     one.resource = resource.name;
@@ -95,7 +94,7 @@ std::vector<ResourceShown> DeliveryState::resources(std::uint64_t now_ms) const 
     one.done = number(resource.done);
     one.confirms_in_ms = std::llround(resource.confirms_in_ms);
     if (resource.failing > 0) one.last_error = resource.last_error;
-    if (oldest != nullptr && !is_of_saga(oldest->action)) one.oldest_xid = to_string(oldest->xid);
+    if (oldest != nullptr && !oldest->key.is_step()) one.oldest_xid = to_string(oldest->xid);
     if (!resource.instances.empty() || resource.lost_process.empty()) return;
     one.lost_process = resource.lost_process;
     one.lost_for_ms = number(now_ms - resource.lost_at_ms);
@@ -148,8 +147,7 @@ void DeliveryState::check_invariants() const {
   std::map<Place, std::size_t> places;
   table_.for_each([&](Slot slot, const Undelivered& record) {
     ++places[record.place];
-    VOW_CHECK(table_.find(record.xid, record.preparation()) == slot, "slot {} is not found by its name",
-              slot);
+    VOW_CHECK(table_.find(record.xid, record.key) == slot, "slot {} is not found by its name", slot);
     VOW_CHECK(record.place != Place::backing_off || record.when_ms <= now_ms_ + options_.backoff.cap_ms,
               "slot {} backs off until {} ms, more than {} ms from now", slot, record.when_ms,
               options_.backoff.cap_ms);

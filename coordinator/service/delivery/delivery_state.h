@@ -58,9 +58,8 @@ class DeliveryState {
     txn::SessionNumber session;            // queued, in flight: who has it
     bool operator==(const Progress&) const = default;
   };
-  // None if there is nothing to deliver to that branch.
-  [[nodiscard]] std::optional<Progress> for_branch(const txn::Xid& xid,
-                                                   const txn::Preparation& preparation) const;
+  // Returns nothing if no command is pending for this branch or step.
+  [[nodiscard]] std::optional<Progress> progress_of(const txn::Xid& xid, const WorkKey& key) const;
   [[nodiscard]] std::size_t instances_of(const std::string& resource) const;
   [[nodiscard]] std::size_t resource_count() const { return resources_.size(); }
   // How many of them have an instance, and how many would have one with these.

@@ -15,16 +15,15 @@ Slot UndeliveredTable::first(std::size_t hash) const {
   return shard.buckets.empty() ? no_slot : shard.buckets[hash & (shard.buckets.size() - 1)];
 }
 
-Slot UndeliveredTable::find(const txn::Xid& xid, const txn::Preparation& preparation) const {
+Slot UndeliveredTable::find(const txn::Xid& xid, const WorkKey& key) const {
   for (Slot at = first(std::hash<txn::Xid>{}(xid)); at != no_slot; at = (*this)[at].next_in_bucket) {
     const Undelivered& record = (*this)[at];
-    if (record.xid == xid && record.nonce == preparation.nonce && record.branch == preparation.branch)
-      return at;
+    if (record.xid == xid && record.key == key) return at;
   }
   return no_slot;
 }
 
-Slot UndeliveredTable::add(const txn::Xid& xid, const txn::Preparation& preparation) {
+Slot UndeliveredTable::add(const txn::Xid& xid, const WorkKey& key) {
   const std::size_t hash = std::hash<txn::Xid>{}(xid);
   Shard& shard = shards_[(hash >> shard_shift) % shard_count];
   if (shard.size == shard.buckets.size()) grow(shard);
@@ -32,8 +31,7 @@ Slot UndeliveredTable::add(const txn::Xid& xid, const txn::Preparation& preparat
   Undelivered& record = (*this)[slot];
   record = Undelivered();
   record.xid = xid;
-  record.branch = preparation.branch;
-  record.nonce = preparation.nonce;
+  record.key = key;
   record.next_in_bucket = std::exchange(bucket(shard, hash), slot);
   ++shard.size;
   ++size_;

@@ -1,4 +1,4 @@
-// What is to be delivered: one record for each branch that has yet to be told something and to confirm it.
+// What is to be delivered: one record for each branch or saga step that has yet to be told something and to confirm it.
 //
 // Records stand in pages and never move; a slot names one until it is erased. They are found by a hash index
 // in many small shards, each of which grows by itself, so that no single call pays for millions. A record
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "coordinator/common/base/check.h"
+#include "coordinator/service/types/work_key.h"
 #include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::services {
@@ -35,11 +36,10 @@ enum class Place : std::uint8_t {
 
 struct Undelivered {
   txn::Xid xid;
-  txn::Nonce nonce;
+  WorkKey key;
   std::uint64_t since_ms = 0;          // when it was instructed
   std::uint64_t when_ms = 0;           // queued, in flight: since when; backing off: until when
   std::unique_ptr<std::string> error;  // of the last attempt, if that failed
-  txn::BranchName branch;
   txn::Action action = txn::Action::commit;
   Place place = Place::waiting;
   std::uint8_t failures = 0;  // attempts that failed, up to 255
@@ -51,8 +51,6 @@ struct Undelivered {
   Links at_place;
   Links by_age;
   Slot next_in_bucket = no_slot;
-
-  [[nodiscard]] txn::Preparation preparation() const { return {branch, nonce}; }
 };
 static_assert(sizeof(Undelivered) <= 120, "millions of them may wait for absent participants");
 
@@ -66,8 +64,8 @@ class UndeliveredTable {
   }
 
   // no_slot if there is none.
-  [[nodiscard]] Slot find(const txn::Xid& xid, const txn::Preparation& preparation) const;
-  Slot add(const txn::Xid& xid, const txn::Preparation& preparation);
+  [[nodiscard]] Slot find(const txn::Xid& xid, const WorkKey& key) const;
+  Slot add(const txn::Xid& xid, const WorkKey& key);
   void erase(Slot slot);
   // `each` may erase the record it is given, and no other.
   template <class Each>

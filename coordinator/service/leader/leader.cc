@@ -9,10 +9,6 @@
 namespace vow::services {
 namespace {
 
-// What may be looked at of sagas for one answer to a poll, so that the loop goes on. Their inputs are a part of it, and clients
-// take frames of a mebibyte.
-constexpr std::size_t inputs_bytes_max = 512u << 10;
-
 Failure<Problem> no_room(std::string what) {
   return Failure{Problem{Problem::Code::overloaded, std::move(what), {}}};
 }
@@ -142,31 +138,14 @@ void Leader::deliver() {
     answer(waiting.mapped(), std::move(answered));
   }
   for (const Delivery::Confirmed& confirmed : output.confirmed) transactions_.confirmed(confirmed);
-  for (const Report& report : output.steps) sagas_.reported(report);
-}
-
-std::vector<Command> Leader::described(std::vector<Command> commands) {
-  std::vector<Command> sent;
-  std::size_t bytes = 0;
-  for (Command& each : commands) {
-    if (is_of_saga(each.action)) {
-      if (bytes > inputs_bytes_max) {
-        context_.delivery.was_not_sent(each);
-        continue;
-      }
-      const auto looked_at = sagas_.describe(each);
-      if (!looked_at) continue;
-      bytes += *looked_at;
-    }
-    sent.push_back(std::move(each));
-  }
-  return sent;
+  for (const Report& report : output.steps) sagas_.session_executor().reported(report);
 }
 
 void Leader::answer(const PollDone& done, Delivery::Answered answered) {
   switch (answered.how) {
     case Delivery::Answered::End::commands:
-      return done(Polled{clock_ms(), term(), described(std::move(answered.commands))});
+      sagas_.session_executor().fill_in(answered.commands);
+      return done(Polled{clock_ms(), term(), std::move(answered.commands)});
     case Delivery::Answered::End::no_session:
       return done(
           Failure{Problem{Problem::Code::no_session,

@@ -93,8 +93,6 @@ class Leader {
  private:
   void deliver();
   void answer(const PollDone& done, Delivery::Answered answered);
-  // Of these, those that are to be sent now.
-  [[nodiscard]] std::vector<Command> described(std::vector<Command> commands);
 
   const LeaderOptions options_;
   LeaderContext context_;

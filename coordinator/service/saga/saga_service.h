@@ -1,17 +1,12 @@
-// A leader's part for sagas. What may be attempted, and when, is in saga/step_scheduler.h, which is pure; this part brings attempts
-// to those who do the steps, and has on record what came of them.
+// Runs sagas on the leader. The pure scheduler (state/saga/step_scheduler.h) decides which steps to attempt; this
+// service passes the attempts to an executor and proposes their results to the log.
 //
-//   an applied record ──▶ attempts ─┬▶ delivery ──▶ a service that polls ──▶ its report ─┬▶ attempts ──▶ a record
-//                                   └▶ a request by HTTP ──▶ its response ───────────────┘
-//
-// A step is delivered under the xid of its saga, in the place of a branch, to the sessions that have announced it.
+//   applied record ──▶ scheduler ──▶ StepExecutor (participant session or HTTP) ──▶ scheduler ──▶ new record
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -19,7 +14,8 @@
 #include <vector>
 
 #include "coordinator/service/context/leader_context.h"
-#include "coordinator/service/saga/http_step_client.h"
+#include "coordinator/service/saga/http_step_executor.h"
+#include "coordinator/service/saga/session_step_executor.h"
 #include "coordinator/service/txn/txn_service.h"
 #include "coordinator/state/saga/step_scheduler.h"
 
@@ -27,18 +23,10 @@ namespace vow::services {
 
 class SagaDriver {
  public:
-  struct ByHttp {  // see LeaderOptions
-    StepCaller* caller = nullptr;
-    std::size_t at_once_max = 0;
-  };
   // How long a program's process may be without a session until its sagas turn back.
   static constexpr std::uint64_t ownerless_ms_max = 10'000;
   // `leader` and `transactions` must outlive this object.
-  SagaDriver(LeaderContext& leader, Transactions& transactions, ByHttp by_http, Random random)
-      : leader_(leader),
-        transactions_(transactions),
-        by_http_(by_http),
-        attempts_(leader.machine.sagas(), leader.term, random) {}
+  SagaDriver(LeaderContext& leader, Transactions& transactions, HttpStepOptions http, Random random);
   SagaDriver(const SagaDriver&) = delete;
   SagaDriver& operator=(const SagaDriver&) = delete;
 
@@ -46,10 +34,7 @@ class SagaDriver {
   void applied(const sagas::Record& record);
   // All who take part in the transaction have committed it.
   void committed(const txn::Xid& xid);
-  void reported(const Report& report);
-  // Says what the step is, in a command that is about to be sent. Returns how many bytes it took to look at; none: it is
-  // not to be sent.
-  [[nodiscard]] std::optional<std::size_t> describe(Command& command);
+  [[nodiscard]] SessionStepExecutor& session_executor() { return session_executor_; }
 
   void tick();
   // Takes up some of the sagas that earlier leaders have left.
@@ -80,9 +65,7 @@ class SagaDriver {
   // Its transaction is committed.
   void await_databases(const sagas::Attempt& attempt);
   void confirmed(const sagas::Attempt& attempt);
-  // By HTTP, so many at a time to one host.
-  void request_next(const std::string& host);
-  void request(const sagas::Attempt& attempt, const std::string& host);
+  [[nodiscard]] StepExecutor& executor_for(const sagas::Step& step);
 
   // Somebody who waits for a saga.
   struct Waiter {
@@ -100,32 +83,21 @@ class SagaDriver {
   void look_at_owner(const sagas::SagaId& saga);
   void look_at_owners();
 
-  struct Host {
-    std::size_t at_work = 0;
-    std::deque<sagas::Attempt> waiting;  // those that are still in waiting_
-  };
-
   LeaderContext& leader_;
   Transactions& transactions_;
-  const ByHttp by_http_;
   sagas::Attempts attempts_;
+  SessionStepExecutor session_executor_;
+  HttpStepExecutor http_executor_;
   std::size_t resume_slot_ = 0;
   std::set<sagas::SagaId> early_;  // those that may not begin yet
   std::map<txn::Xid, std::vector<sagas::Attempt>>
       by_transaction_;  // steps that transactions have done, not yet everywhere
-  std::map<std::string, Host> hosts_;
-  std::map<std::pair<sagas::SagaId, sagas::Task>, std::uint32_t> waiting_;  // for their host: which attempt
   std::map<sagas::SagaId, std::vector<Waiter>> waiters_;
   struct Owner {
     std::uint64_t seen_ms = 0;
     std::set<sagas::SagaId> sagas;  // those that are open
   };
   std::map<std::uint64_t, Owner> owners_;
-  std::shared_ptr<SagaDriver*> self_ =
-      std::make_shared<SagaDriver*>(this);  // for responses that may come later
 };
-
-// A saga's step in the place of a branch.
-[[nodiscard]] txn::Preparation preparation_of(const sagas::Attempt& attempt);
 
 }  // namespace vow::services

@@ -48,8 +48,8 @@ std::string add_progress(wire::StepShown& shown, const sagas::SagaId& id, const 
   }
   shown.state = undoes ? "undoing" : "at_work";
   shown.attempted_ms = number(progress.begun_ms);
-  const auto delivery = leading.delivery().for_branch(
-      id.xid, preparation_of({.saga = id, .task = progress.task, .nth = progress.attempts}));
+  const auto delivery = leading.delivery().progress_of(
+      id.xid, step_key({.saga = id, .task = progress.task, .nth = progress.attempts}));
   const std::string& call = undoes ? *step.compensate : step.call;
   if (!delivery) return what;
   if (delivery->place == Place::waiting) {

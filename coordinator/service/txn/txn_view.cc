@@ -111,7 +111,7 @@ TransactionShown shown(const txn::Xid& xid, const txn::Transaction& transaction,
   TransactionShown shown = begin(xid, name(transaction.state), transaction.reason);
   for (const txn::OpenBranch& branch : transaction.branches) {
     BranchShown one = begin(xid, branch);
-    if (const auto on_its_way = leading.delivery().for_branch(xid, branch.preparation)) {
+    if (const auto on_its_way = leading.delivery().progress_of(xid, branch.preparation)) {
       one.attempts = on_its_way->attempts;
       one.last_error = on_its_way->last_error;
       one.next_attempt_in_ms = number(on_its_way->next_attempt_in_ms);

@@ -12,6 +12,7 @@
 #include "coordinator/common/base/ids.h"
 #include "coordinator/common/base/result.h"
 #include "coordinator/common/types/verdict.h"
+#include "coordinator/service/types/work_key.h"
 #include "coordinator/state/machine/members.h"
 #include "coordinator/state/saga/records.h"
 #include "coordinator/state/txn/open_transactions.h"
@@ -73,7 +74,7 @@ using SagaStandsDone = Done<SagaStands>;
 // What happened to a command. A command without a report is repeated, unless it is a saga's: see saga_service.h.
 struct Report {
   txn::Xid xid;
-  txn::Preparation preparation;
+  WorkKey key;
   txn::Action action = txn::Action::commit;
   bool done = false;       // finished, durably
   std::string error;       // not done: why
@@ -104,7 +105,7 @@ struct StepToDo {
 struct Command {
   txn::Action action = txn::Action::commit;
   txn::Xid xid;
-  txn::Preparation preparation;
+  WorkKey key;
   std::string resource;  // of a saga's step: who does it, "hotels/book"
   std::uint32_t attempt = 1;
   std::optional<StepToDo> step{};

@@ -65,7 +65,7 @@ TEST(Sessions, PollUntilThereIsACommand) {
                           .term = Term(4),
                           .commands = {{.action = txn::Action::rollback,
                                         .xid = FakeCoordinator::some_xid(),
-                                        .preparation = preparation("a", 9),
+                                        .key = preparation("a", 9),
                                         .resource = "db",
                                         .attempt = 2}}});
   });
@@ -96,7 +96,7 @@ TEST(Sessions, ReportInBatches) {
   EXPECT_EQ(reply.body, "{}\n");
   ASSERT_EQ(heard.size(), 2u);
   EXPECT_EQ(heard[0].first, txn::SessionNumber(12));
-  EXPECT_EQ(heard[0].second.preparation, preparation("a", 1));
+  EXPECT_EQ(heard[0].second.key, preparation("a", 1));
   EXPECT_TRUE(heard[0].second.done);
   EXPECT_EQ(heard[1].second.action, txn::Action::prepare);
   EXPECT_EQ(heard[1].second.error, "lost");

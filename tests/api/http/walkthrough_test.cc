@@ -70,7 +70,7 @@ void act_out_one_transaction(FakeCoordinator& coordinator) {
   };
   coordinator.on_report = [life](txn::SessionNumber, const services::Report& report) {
     life->confirmed =
-        report.done && report.action == txn::Action::commit && report.preparation == life->vote->preparation;
+        report.done && report.action == txn::Action::commit && report.key == life->vote->preparation;
   };
   coordinator.on_outcome = [life](const auto&, const auto&, auto) {
     return txn::Answer{.verdict = life->decided ? Verdict::committed : Verdict::open,

@@ -13,7 +13,7 @@ TEST_F(DeliveryTest, ACommandSaysWhatIsToBeDone) {
   ASSERT_EQ(handed.size(), 1u);
   EXPECT_EQ(handed[0].action, txn::Action::commit);
   EXPECT_EQ(handed[0].xid, xid_of(5));
-  EXPECT_EQ(handed[0].preparation, preparation_of("a"));
+  EXPECT_EQ(handed[0].key, preparation_of("a"));
   EXPECT_EQ(handed[0].resource, "stock");
   EXPECT_EQ(handed[0].attempt, 1u);
 }
@@ -234,8 +234,8 @@ TEST_F(DeliveryTest, OneBranchMayBeForgottenAlone) {
   other.preparation = preparation_of("b");
   instruct(other);
   delivery->forget(xid_of(5), preparation_of("a").branch);
-  EXPECT_FALSE(delivery->for_branch(xid_of(5), preparation_of("a")).has_value());
-  EXPECT_TRUE(delivery->for_branch(xid_of(5), preparation_of("b")).has_value());
+  EXPECT_FALSE(delivery->progress_of(xid_of(5), preparation_of("a")).has_value());
+  EXPECT_TRUE(delivery->progress_of(xid_of(5), preparation_of("b")).has_value());
 }
 
 TEST_F(DeliveryTest, ClosingASessionEndsItsPoll) {

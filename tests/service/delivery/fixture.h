@@ -63,7 +63,7 @@ class DeliveryTest : public ::testing::Test {
     delivery->check_invariants();
   }
   Delivery::Progress progress(std::uint32_t sequence) {
-    return delivery->for_branch(xid_of(sequence), preparation_of("a")).value();
+    return delivery->progress_of(xid_of(sequence), preparation_of("a")).value();
   }
   ResourceShown stock() { return delivery->resources(now).at(0); }
 

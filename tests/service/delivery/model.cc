@@ -164,7 +164,7 @@ void DeliveryWorld::take_command(txn::SessionNumber session, const Command& comm
 }
 
 DeliveryWorld::Told* DeliveryWorld::find(const Command& command) {
-  const auto at = told_.find(name_of(command.xid, command.preparation));
+  const auto at = told_.find(name_of(command.xid, command.key.preparation()));
   return at == told_.end() || at->second.instruction.action != command.action ? nullptr : &at->second;
 }
 
@@ -271,7 +271,7 @@ void DeliveryWorld::send(txn::SessionNumber session, const Command& command, boo
   if (Told* told = find(command)) {
     told->reported_done |= done;
     const bool has_it = told->last && told->last->session == session && !told->last->given_back;
-    const auto shown = delivery_.for_branch(command.xid, command.preparation);
+    const auto shown = delivery_.progress_of(command.xid, command.key);
     if (!done && has_it && shown && shown->place == Place::in_flight) {
       told->last->given_back = true;
       if (!elsewhere) told->not_before_ms = now_ + options_.backoff.first_ms / 2;
@@ -296,7 +296,7 @@ void DeliveryWorld::check() {
   delivery_.check_invariants();
   std::size_t left = 0;
   for (const auto& [name, told] : told_) {
-    const auto shown = delivery_.for_branch(told.instruction.xid, told.instruction.preparation);
+    const auto shown = delivery_.progress_of(told.instruction.xid, told.instruction.preparation);
     // Done, and not taken out yet.
     if (!shown && told.reported_done) continue;
     VOW_CHECK(shown.has_value(), "{} is lost", to_string(told.instruction.xid));

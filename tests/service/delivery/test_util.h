@@ -30,7 +30,7 @@ inline txn::Instruction commit_of(std::uint32_t sequence, std::uint64_t voter = 
 inline Report done(const Command& command) {
   Report report;
   report.xid = command.xid;
-  report.preparation = command.preparation;
+  report.key = command.key;
   report.action = command.action;
   report.done = true;
   return report;

@@ -52,7 +52,7 @@ class DrivenSagas : protected Services, public NodeCoordinatorTest {
   }
   void report(txn::SessionNumber session, const Command& command, Report as) {
     as.xid = command.xid;
-    as.preparation = command.preparation;
+    as.key = command.key;
     as.action = command.action;
     coordinator().report(session, as);
     node.turn();
@@ -63,8 +63,8 @@ class DrivenSagas : protected Services, public NodeCoordinatorTest {
     EXPECT_EQ(coordinator().vote({by, branch, "db", txn::Ballot::prepared, session}).verdict, Verdict::taken);
     Commit commit{by, {branch}};
     const bool undoes = command.action == txn::Action::undo_step;
-    const sagas::StepName name = sagas::step_named(command.preparation.branch);
-    commit.step = {{command.xid, name.nth_saga}, {name.step, undoes}, R"("committed")", by};
+    const StepKey& key = command.key.step();
+    commit.step = {{command.xid, key.saga}, {key.step, undoes}, R"("committed")", by};
     coordinator().commit(commit, [this](const txn::Answer& answer) { answers.push_back(answer); });
     node.turn();
     return answers.back();

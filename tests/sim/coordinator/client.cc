@@ -20,6 +20,12 @@ NodeId node_at(const std::string& address) {
 
 }  // namespace
 
+BranchKey key_of(const services::Command& command) {
+  if (!command.key.is_step()) return {command.xid, command.key.preparation()};
+  const services::StepKey& step = command.key.step();
+  return {command.xid, {sagas::branch_of({step.saga, step.step}), txn::Nonce(1)}};
+}
+
 template <class T>
 void Client::ask(NodeId to, Time patience, Request<T> request, std::function<void(std::optional<T>)> done) {
   using Told = Reply<T>;
@@ -239,7 +245,7 @@ void Client::poll() {
         coordinator.poll(poll, [this, reply = std::move(reply)](Polled polled) {
           if (polled.ok()) {
             for (const services::Command& each : polled->commands)
-              checker_.commanded({each.xid, each.preparation}, each.action);
+              checker_.commanded(key_of(each), each.action);
           }
           reply(std::move(polled));
         });

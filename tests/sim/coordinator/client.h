@@ -109,4 +109,7 @@ class Client : public Process {
   NodeId contact_;
 };
 
+// Returns the database row that a command refers to. All attempts at a saga step share one row.
+[[nodiscard]] BranchKey key_of(const services::Command& command);
+
 }  // namespace vow::sim::coordinator

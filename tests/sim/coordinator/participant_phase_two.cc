@@ -11,8 +11,7 @@ using txn::Action;
 using txn::Verdict;
 
 void Participant::commanded(const services::Command& command) {
-  world_.trace.line("{} is to {} {}", name(), txn::name(command.action),
-                    brief({command.xid, command.preparation}));
+  world_.trace.line("{} is to {} {}", name(), txn::name(command.action), brief(key_of(command)));
   world_.happened(manners_.policy);
   if (command.attempt > 1) world_.happened(Rare::command_repeated);
   const bool is_step = is_of_saga(command.action);
@@ -20,7 +19,7 @@ void Participant::commanded(const services::Command& command) {
   if (served != database_.resource() || is_step != (served != command.resource)) {
     throw Violation("a participant is given commands for what it serves",
                     fmt::format("{} is to {} {} at {}", name(), txn::name(command.action),
-                                brief({command.xid, command.preparation}), command.resource));
+                                brief(key_of(command)), command.resource));
   }
   if (!behaves_ && random_.chance(manners_.fail_command)) {
     world_.happened(Rare::command_failed);
@@ -32,7 +31,7 @@ void Participant::commanded(const services::Command& command) {
 
 void Participant::carry_out(const services::Command& command) {
   if (command.action == Action::prepare) return prepare_on_command(command);
-  BranchKey key{command.xid, command.preparation};
+  BranchKey key = key_of(command);
   // An enlisted branch was not known to have prepared, and may have.
   const BranchKey* unvoted = database_.find_branch(key.xid, key.preparation.branch);
   if (key.preparation.nonce.is_zero() && unvoted != nullptr) key = *unvoted;
@@ -53,7 +52,7 @@ void Participant::carry_out(const services::Command& command) {
 }
 
 void Participant::prepare_on_command(const services::Command& command) {
-  const Attempt attempt = attempt_at(command.xid, command.preparation.branch);
+  const Attempt attempt = attempt_at(command.xid, command.key.preparation().branch);
   if (Held* held = find(attempt); held != nullptr && held->enlistment != 0) {
     world_.happened(Rare::prepared_on_command);
     held->told_to_prepare = command;
@@ -62,14 +61,14 @@ void Participant::prepare_on_command(const services::Command& command) {
     if (works) prepare(attempt);
     return;
   }
-  const BranchKey* row = database_.find_branch(command.xid, command.preparation.branch);
+  const BranchKey* row = database_.find_branch(command.xid, command.key.preparation().branch);
   if (row == nullptr || database_.find(*row)->enlistment == 0) return tell(command, false, true);
   recover(*row, command);
 }
 
 void Participant::tell(const services::Command& command, bool done, bool elsewhere) {
   report({{.xid = command.xid,
-           .preparation = command.preparation,
+           .key = command.key,
            .action = command.action,
            .done = done,
            .error = done ? "" : "it did not work",

@@ -8,14 +8,13 @@ namespace vow::sim::coordinator {
 
 void Participant::carry_out_step(const services::Command& command) {
   if (command.resource.ends_with("/transaction")) return do_as_transaction(command);
-  // Whatever the attempt, it is the same row.
-  const BranchKey key{command.xid, {command.preparation.branch, txn::Nonce(1)}};
+  const BranchKey key = key_of(command);
   const Row* const row = database_.find(key);
   const bool is_to_do = command.action == txn::Action::do_step;
   const auto tell_step = [this, command](bool done, bool refused) {
     return mine([this, command, done, refused] {
       services::Report report{.xid = command.xid,
-                              .preparation = command.preparation,
+                              .key = command.key,
                               .action = command.action,
                               .done = done,
                               .error = done ? "" : "sold out"};
@@ -45,7 +44,7 @@ void Participant::do_as_transaction(const services::Command& command) {
   if (!undoes && !behaves_ && random_.chance(0.1)) {
     services::Report refusal;
     refusal.xid = command.xid;
-    refusal.preparation = command.preparation;
+    refusal.key = command.key;
     refusal.action = command.action;
     refusal.error = "sold out";
     refusal.refused = command.step->may_refuse;
@@ -66,12 +65,10 @@ void Participant::do_as_transaction(const services::Command& command) {
 
 void Participant::commit_step(const services::Command& command, const txn::Xid& xid,
                               const std::vector<txn::Preparation>& named) {
-  const sagas::StepName name = sagas::step_named(command.preparation.branch);
+  const services::StepKey& key = command.key.step();
   services::Commit asked{.xid = xid, .named = named};
-  asked.step = {{command.xid, name.nth_saga},
-                {name.step, command.action == txn::Action::undo_step},
-                "\"committed\"",
-                xid};
+  asked.step = {
+      {command.xid, key.saga}, {key.step, command.action == txn::Action::undo_step}, "\"committed\"", xid};
   commit(asked, habits_.patience, [this, command, xid, named](const std::optional<txn::Answer>& answer) {
     const txn::Verdict verdict = answer ? answer->verdict : txn::Verdict::unknown;
     if (verdict == txn::Verdict::rolled_back && answer->reason == txn::Reason::step_not_wanted)
