@@ -14,6 +14,7 @@
 //   json       the text is JSON itself: in requests by HTTP it stands there as it is
 //   role       who makes the call: initiator, participant, operator
 //   again      "harmless": the call may simply be repeated if there is no answer
+//   leader_only  any other node rejects the call with ask_leader, or with not_ready if it knows no leader
 //
 // A field must be there, unless it has a default or is optional.
 //
@@ -954,42 +955,42 @@ service Coordinator {
 
   /** Opens a session. */
   SessionOpened open_session(1: OpenSession request) throws (1: Problem problem)
-    (http = "POST /v1/sessions", role = "participant", again = "harmless"),
+    (http = "POST /v1/sessions", role = "participant", again = "harmless", leader_only = "true"),
   /** Closes a session. */
   Done close_session(1: CloseSession request) throws (1: Problem problem)
     (http = "DELETE /v1/sessions/{session}", role = "participant"),
   /** Waits for commands. One at a time for each session: a second one ends the first with nothing. Commands that are not reported on are repeated. */
   Polled poll(1: Poll request) throws (1: Problem problem)
-    (http = "POST /v1/sessions/{session}/poll", role = "participant", again = "harmless"),
+    (http = "POST /v1/sessions/{session}/poll", role = "participant", again = "harmless", leader_only = "true"),
   /** What became of commands. */
   Done report(1: Reports request) throws (1: Problem problem)
     (http = "POST /v1/sessions/{session}/reports", role = "participant"),
 
   /** Which of the transactions that wait in this process must give way, because they wait for each other across resources. To be asked every few milliseconds while one waits. */
   Deadlocks find_deadlocks(1: Waits request) throws (1: Problem problem)
-    (http = "POST /v1/sessions/{session}/waits", role = "participant", again = "harmless"),
+    (http = "POST /v1/sessions/{session}/waits", role = "participant", again = "harmless", leader_only = "true"),
 
   /** Those of which a saga still runs. Participants keep the records of its steps for as long. */
   Sagas running_sagas(1: Sagas request) throws (1: Problem problem)
-    (http = "POST /v1/sagas/running", role = "participant", again = "harmless"),
+    (http = "POST /v1/sagas/running", role = "participant", again = "harmless", leader_only = "true"),
 
   // --- sagas whose steps a program adds as it goes
 
   /** Adds a step, which is then done. */
   SagaStands add_step(1: AddStep request) throws (1: Problem problem)
-    (http = "POST /v1/sagas/{saga}/steps", role = "initiator", again = "harmless"),
+    (http = "POST /v1/sagas/{saga}/steps", role = "initiator", again = "harmless", leader_only = "true"),
   /** No step will follow: the saga is done, or is to be undone. */
   SagaStands end_saga(1: EndSaga request) throws (1: Problem problem)
-    (http = "POST /v1/sagas/{saga}/end", role = "initiator", again = "harmless"),
+    (http = "POST /v1/sagas/{saga}/end", role = "initiator", again = "harmless", leader_only = "true"),
   /** How far a saga is, of whichever kind, or what became of it. */
   SagaStands await_saga(1: AwaitSaga request) throws (1: Problem problem)
-    (http = "GET /v1/sagas/{saga}/end", role = "initiator"),
+    (http = "GET /v1/sagas/{saga}/end", role = "initiator", leader_only = "true"),
 
   // --- transactions
 
   /** Begins a transaction, for clients that hold no session and cannot make xids by themselves. */
   Begun begin_transaction(1: Begin request) throws (1: Problem problem)
-    (http = "POST /v1/transactions", role = "initiator", again = "harmless"),
+    (http = "POST /v1/transactions", role = "initiator", again = "harmless", leader_only = "true"),
   /** A branch will vote once commit asks it to. */
   Answer enlist(1: Enlistment request)
     (http = "POST /v1/transactions/{xid}/enlistments", role = "participant"),
@@ -1018,19 +1019,19 @@ service Coordinator {
 
   /** Opens a lease, under which a process holds its locks. It outlives changes of the leader. */
   Lease open_lease(1: OpenLease request) throws (1: Problem problem)
-    (http = "POST /v1/leases", role = "initiator", again = "harmless"),
+    (http = "POST /v1/leases", role = "initiator", again = "harmless", leader_only = "true"),
   /** Keeps a lease and all of its locks. not_found: they are lost. */
   Lease renew_lease(1: OfLease request) throws (1: Problem problem)
-    (http = "POST /v1/leases/{lease}/renew", role = "initiator", again = "harmless"),
+    (http = "POST /v1/leases/{lease}/renew", role = "initiator", again = "harmless", leader_only = "true"),
   /** Ends a lease, and releases its locks. */
   Done close_lease(1: OfLease request) throws (1: Problem problem)
-    (http = "DELETE /v1/leases/{lease}", role = "initiator", again = "harmless"),
+    (http = "DELETE /v1/leases/{lease}", role = "initiator", again = "harmless", leader_only = "true"),
   /** Asks for a lock, and waits for it. First come, first served. */
   LockAnswer acquire_lock(1: AcquireLock request) throws (1: Problem problem)
-    (http = "POST /v1/leases/{lease}/locks/{number}", role = "initiator"),
+    (http = "POST /v1/leases/{lease}/locks/{number}", role = "initiator", leader_only = "true"),
   /** Releases a lock, or withdraws the request, also one that has not arrived yet. A lock that a transaction holds stays. */
   Done release_lock(1: ReleaseLock request) throws (1: Problem problem)
-    (http = "DELETE /v1/leases/{lease}/locks/{number}", role = "initiator", again = "harmless"),
+    (http = "DELETE /v1/leases/{lease}/locks/{number}", role = "initiator", again = "harmless", leader_only = "true"),
 
   // --- operators
 
@@ -1054,13 +1055,13 @@ service Coordinator {
     (http = "GET /v1/sagas/{saga}", role = "operator"),
   /** Pauses a saga, lets it go on, turns it back, skips a step, ends it as it is, or tries again at once what has failed. */
   Done act_on_saga(1: ActOnSaga request) throws (1: Problem problem)
-    (http = "POST /v1/sagas/{saga}/act", role = "operator"),
+    (http = "POST /v1/sagas/{saga}/act", role = "operator", leader_only = "true"),
   /** Locks in the order of their names, with those who hold them and those who wait. */
   Locks list_locks(1: ListLocks request) throws (1: Problem problem)
     (http = "GET /v1/locks", role = "operator"),
   /** Takes a lock from its holders. The next one gets it when they have released it, or after the time of their lease. */
   Done revoke_lock(1: RevokeLock request) throws (1: Problem problem)
-    (http = "POST /v1/locks/revoke", role = "operator"),
+    (http = "POST /v1/locks/revoke", role = "operator", leader_only = "true"),
   /** What has ended, as this node knows it: commits and ended sagas as every node, rollbacks and attempts if it led then. */
   History search_history(1: SearchHistory request) throws (1: Problem problem)
     (http = "GET /v1/history", role = "operator"),
@@ -1078,20 +1079,20 @@ service Coordinator {
     (http = "GET /v1/cluster/versions", role = "operator"),
   /** Tries the failing branches of a transaction again, now. */
   Done retry_branches(1: Retry request) throws (1: Problem problem)
-    (http = "POST /v1/transactions/{xid}/retry", role = "operator"),
+    (http = "POST /v1/transactions/{xid}/retry", role = "operator", leader_only = "true"),
   /** Ends one branch that cannot finish. A record that never adds or changes a decision; the branch is shown as forced from then on. */
   Done force(1: Force request) throws (1: Problem problem)
-    (http = "POST /v1/transactions/{xid}/branches/{branch}/force", role = "operator"),
+    (http = "POST /v1/transactions/{xid}/branches/{branch}/force", role = "operator", leader_only = "true"),
   /** Adds a node, as a learner. */
   Done add_member(1: AddMember request) throws (1: Problem problem)
-    (http = "POST /v1/cluster/members", role = "operator"),
+    (http = "POST /v1/cluster/members", role = "operator", leader_only = "true"),
   /** Makes a learner a voter. */
   Done promote_member(1: ChangeMember request) throws (1: Problem problem)
-    (http = "POST /v1/cluster/members/{node}/promote", role = "operator"),
+    (http = "POST /v1/cluster/members/{node}/promote", role = "operator", leader_only = "true"),
   /** Removes a node. */
   Done remove_member(1: ChangeMember request) throws (1: Problem problem)
-    (http = "DELETE /v1/cluster/members/{node}", role = "operator"),
+    (http = "DELETE /v1/cluster/members/{node}", role = "operator", leader_only = "true"),
   /** Hands leadership to another voter. */
   Done transfer_leadership(1: ChangeMember request) throws (1: Problem problem)
-    (http = "POST /v1/cluster/transfer", role = "operator"),
+    (http = "POST /v1/cluster/transfer", role = "operator", leader_only = "true"),
 }

@@ -51,7 +51,7 @@ def fields_h(interface):
     for name, fields in interface.structs.items():
         text += struct_in_cpp(name, fields)
     for call in interface.calls:
-        row = members(call, "name", "verb", "path", "role", "is_harmless_again")
+        row = members(call, "name", "verb", "path", "role", "is_harmless_again", "is_leader_only")
         row += f", .takes = fields::{call.takes}"
         text += f"namespace methods {{ inline constexpr Method {call.name}{{{row}}}; }}\n"
     return text + "}\n"

@@ -49,10 +49,11 @@ class Field:
 
 class Call:
     def __init__(self, element):
-        notes = annotations(element, "http", "role", "again")
+        notes = annotations(element, "http", "role", "again", "leader_only")
         self.name, self.doc, self.role = element.get("name"), element.get("doc"), notes.get("role", "")
         self.verb, _, self.path = notes.get("http", "").partition(" ")
         self.is_harmless_again = self.verb == "GET" or "again" in notes
+        self.is_leader_only = "leader_only" in notes
         self.takes, self.is_batch = type_of(element.find("{*}arg"))
         self.answers, _ = type_of(element.find("{*}returns"))
 

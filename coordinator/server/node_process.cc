@@ -197,7 +197,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::run(const std::atomic<bool>& stop
   auto node = std::make_unique<node::Node>(node_options(config, self), *std::move(restored),
                                            node::Node::Ports{*links, *disk, *replica}, random.fork());
   loop->at_turn_end([this] { look_at_members(); });
-  coordinator->on_disk_changed([log = log](const services::Check& disk) {
+  coordinator->status().on_disk_changed([log = log](const services::Check& disk) {
     log(disk.ok ? LogLevel::info : LogLevel::warning, disk.detail);
   });
   loop->start(std::move(node));

@@ -13,8 +13,14 @@ vow_library(delivery
 # A node's coordinator: what leads, follows, answers and shows.
 vow_library(service
   SOURCES
-    coordinator_loop.cc txn/deadlock_detector.cc types/recent_transactions.cc leader/leader.cc types/limits.cc lock/lock_service.cc lock/lock_background.cc
-    status/status_service.cc node_coordinator.cc admin/admin_service.cc context/replica.cc
-    saga/saga_service.cc saga/dynamic_sagas.cc saga/saga_view.cc txn/txn_view.cc saga/http_step_client.cc saga/http_step_executor.cc saga/session_step_executor.cc txn/txn_service.cc txn/txn_background.cc txn/outcome_waiters.cc
-    status/diagnostics.cc status/contention.cc status/time_series.cc status/monitor.cc
+    coordinator_loop.cc node_coordinator.cc
+    admin/admin_service.cc
+    context/node_context.cc context/replica.cc
+    leader/leader.cc
+    lock/lock_background.cc lock/lock_service.cc
+    saga/dynamic_sagas.cc saga/http_step_client.cc saga/http_step_executor.cc saga/saga_service.cc saga/saga_view.cc saga/session_step_executor.cc
+    session/session_service.cc
+    status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/status_service.cc status/time_series.cc
+    txn/deadlock_detector.cc txn/outcome_waiters.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc
+    types/limits.cc types/recent_transactions.cc
   DEPENDS delivery service_types machine node)

@@ -171,7 +171,7 @@ void cluster::settle(std::chrono::milliseconds patience) {
 
 std::vector<transaction_seen> cluster::transactions() const {
   const auto shown = inside_->ask([](const services::NodeCoordinator& coordinator) {
-    return coordinator.list({.state = {}, .resource = {}, .limit = shown_max});
+    return coordinator.status().list_transactions({.state = {}, .resource = {}, .limit = shown_max});
   });
   std::vector<transaction_seen> all;
   for (const services::TransactionShown& each : shown) all.push_back(seen(each));
@@ -182,7 +182,7 @@ vow::outcome cluster::outcome(const std::string& xid) const {
   const auto name = txn::parse_xid(xid);
   if (!name) throw std::invalid_argument("'" + xid + "' is no name of a transaction");
   const txn::Answer answer = inside_->ask([&](services::NodeCoordinator& coordinator) {
-    return coordinator.outcome(*name, std::nullopt, txn::Asker::watcher);
+    return coordinator.transactions().outcome(*name, std::nullopt, txn::Asker::watcher);
   });
   if (answer.verdict == txn::Verdict::committed) return vow::outcome::committed;
   const bool is_undone =

@@ -12,7 +12,8 @@ constexpr const char* states_at_work[] = {"open", "preparing", "deciding", "comm
 std::vector<std::string> unfinished_of(const services::NodeCoordinator& coordinator) {
   std::vector<std::string> left;
   for (const char* const state : states_at_work) {
-    for (const services::TransactionShown& each : coordinator.list({.state = state, .resource = {}})) {
+    for (const services::TransactionShown& each :
+         coordinator.status().list_transactions({.state = state, .resource = {}})) {
       const std::string waits = each.waiting_for.empty() ? "" : "; it waits for " + each.waiting_for;
       left.push_back(fmt::format("transaction {} is {}{}", each.xid, each.state, waits));
     }

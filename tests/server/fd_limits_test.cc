@@ -59,11 +59,11 @@ class NodeWithoutFiles : public ::testing::Test {
   }
   txn::Verdict commit_one() {
     return on_loop<txn::Verdict>([](services::Coordinator& coordinator, auto tell) {
-      const txn::Xid xid = coordinator.begin(60)->xid;
+      const txn::Xid xid = coordinator.transactions().begin(60)->xid;
       const txn::Preparation preparation{*txn::BranchName::from("a"), txn::Nonce(1)};
-      (void)coordinator.vote({xid, preparation, "stock", txn::Ballot::prepared, {}, 0});
-      coordinator.commit({xid, {preparation}, 0},
-                         [tell](const txn::Answer& answer) { tell(answer.verdict); });
+      (void)coordinator.transactions().vote({xid, preparation, "stock", txn::Ballot::prepared, {}, 0});
+      coordinator.transactions().commit({xid, {preparation}, 0},
+                                        [tell](const txn::Answer& answer) { tell(answer.verdict); });
     });
   }
   int lines_with(const std::string& words) {

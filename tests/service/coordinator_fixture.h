@@ -29,17 +29,17 @@ class NodeCoordinatorTest : public ::testing::Test {
 
   NodeCoordinator& coordinator() { return node.coordinator(); }
   txn::SessionNumber open_session(std::vector<Served> serves = {}) {
-    auto opened = coordinator().open_session({"test", std::move(serves)});
+    auto opened = coordinator().sessions().open_session({"test", std::move(serves)});
     EXPECT_TRUE(opened.ok());
     return opened->session;
   }
-  txn::Xid begin() { return coordinator().begin(30)->xid; }
+  txn::Xid begin() { return coordinator().transactions().begin(30)->xid; }
   static txn::Preparation preparation(const char* branch, std::uint64_t nonce = 1) {
     return {*txn::BranchName::from(branch), txn::Nonce(nonce)};
   }
   Verdict vote(const txn::Xid& xid, const char* branch, txn::SessionNumber session = {},
                txn::Ballot ballot = txn::Ballot::prepared) {
-    return coordinator().vote({xid, preparation(branch), branch, ballot, session, 0}).verdict;
+    return coordinator().transactions().vote({xid, preparation(branch), branch, ballot, session, 0}).verdict;
   }
   // Two branches, both prepared.
   txn::Xid begin_with_votes(txn::SessionNumber session = {}) {
@@ -49,15 +49,16 @@ class NodeCoordinatorTest : public ::testing::Test {
     return xid;
   }
   void commit(const txn::Xid& xid, std::uint32_t wait_ms = 0) {
-    coordinator().commit({xid, {preparation("a"), preparation("b")}, wait_ms},
-                         [this](const txn::Answer& answer) { answers.push_back(answer); });
+    coordinator().transactions().commit({xid, {preparation("a"), preparation("b")}, wait_ms},
+                                        [this](const txn::Answer& answer) { answers.push_back(answer); });
   }
   void roll_back(const txn::Xid& xid, std::uint32_t wait_ms = 0) {
-    coordinator().rollback({xid, wait_ms}, [this](const txn::Answer& answer) { answers.push_back(answer); });
+    coordinator().transactions().rollback({xid, wait_ms},
+                                          [this](const txn::Answer& answer) { answers.push_back(answer); });
   }
   Polled poll(txn::SessionNumber session) {
     std::optional<Polled> polled;
-    coordinator().poll({session, 100, 0}, [&](Result<Polled, Problem> result) {
+    coordinator().sessions().poll({session, 100, 0}, [&](Result<Polled, Problem> result) {
       ASSERT_TRUE(result.ok()) << result.error().what;
       polled = *result;
     });
@@ -67,14 +68,14 @@ class NodeCoordinatorTest : public ::testing::Test {
     return polled.value_or(Polled());
   }
   void report_done(txn::SessionNumber session, const Command& command) {
-    coordinator().report(session, {command.xid, command.key, command.action, true, {}, false});
+    coordinator().sessions().report(session, {command.xid, command.key, command.action, true, {}, false});
   }
   Verdict outcome(const txn::Xid& xid, txn::Asker asker = txn::Asker::watcher) {
-    return coordinator().outcome(xid, std::nullopt, asker).verdict;
+    return coordinator().transactions().outcome(xid, std::nullopt, asker).verdict;
   }
 
   double refused(const std::string& limit) {
-    for (const Metric& each : coordinator().metrics())
+    for (const Metric& each : coordinator().status().metrics())
       if (each.name == "vow_overloaded_total" && each.labels.at("limit") == limit) return each.value;
     return -1;
   }

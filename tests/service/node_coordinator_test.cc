@@ -73,7 +73,7 @@ TEST_F(NodeCoordinatorTest, ARollbackOfAResourceThatNobodyServesIsNotKeptForEver
   const auto voter = open_session();
   const txn::Xid of_voter = begin_with_votes(voter);
   roll_back(of_voter);
-  const auto state = [&](const txn::Xid& xid) { return coordinator().show(xid)->state; };
+  const auto state = [&](const txn::Xid& xid) { return coordinator().status().show(xid)->state; };
   for (int s = 0; s < 100; s += 5) {
     EXPECT_EQ(state(unserved), s < 90 ? "rolling_back" : "rolled_back") << s;
     EXPECT_EQ(state(of_voter), "rolling_back") << "it polls, and may yet do it";
@@ -81,7 +81,7 @@ TEST_F(NodeCoordinatorTest, ARollbackOfAResourceThatNobodyServesIsNotKeptForEver
     node.pass(5'000);
   }
   EXPECT_EQ(coordinator().leading()->delivery().undelivered(), 2u);
-  EXPECT_EQ(coordinator().show(unserved)->branches.at(0).standing, "prepared");
+  EXPECT_EQ(coordinator().status().show(unserved)->branches.at(0).standing, "prepared");
 }
 
 TEST_F(NodeCoordinatorTest, AForcedBranchIsOnRecordAndHoldsNothingUp) {
@@ -90,14 +90,14 @@ TEST_F(NodeCoordinatorTest, AForcedBranchIsOnRecordAndHoldsNothingUp) {
   node.turn();
   std::vector<bool> forced;
   const auto done = [&](Result<void, Problem> result) { forced.push_back(result.ok()); };
-  coordinator().force(xid, *txn::BranchName::from("zz"), true, {"ann", "typing error"}, done);
-  coordinator().force(xid, *txn::BranchName::from("a"), true, {"ann", "database is gone"}, done);
-  coordinator().force(xid, *txn::BranchName::from("b"), false, {"ann", "database is gone"}, done);
+  coordinator().admin().force(xid, *txn::BranchName::from("zz"), true, {"ann", "typing error"}, done);
+  coordinator().admin().force(xid, *txn::BranchName::from("a"), true, {"ann", "database is gone"}, done);
+  coordinator().admin().force(xid, *txn::BranchName::from("b"), false, {"ann", "database is gone"}, done);
   node.turn();
   EXPECT_EQ(forced, (std::vector{false, true, true}));
   node.pass(2'000);
   EXPECT_EQ(coordinator().machine().decisions().unfinished(), 0u);
-  const auto shown = coordinator().show(xid);
+  const auto shown = coordinator().status().show(xid);
   ASSERT_EQ(shown->forced.size(), 2u);
   EXPECT_EQ(shown->forced[0].who, "ann");
   EXPECT_EQ(shown->branches[0].standing, "forced");
@@ -108,8 +108,8 @@ TEST_F(NodeCoordinatorTest, AForcedBranchOfARollbackHoldsNothingUpEither) {
   const txn::Xid xid = begin_with_votes();
   roll_back(xid, 10'000);
   const auto force = [&](const char* branch) {
-    coordinator().force(xid, *txn::BranchName::from(branch), false, {"ann", "database is gone"},
-                        [](const Result<void, Problem>& result) { EXPECT_TRUE(result.ok()); });
+    coordinator().admin().force(xid, *txn::BranchName::from(branch), false, {"ann", "database is gone"},
+                                [](const Result<void, Problem>& result) { EXPECT_TRUE(result.ok()); });
     node.turn();
   };
   force("a");
@@ -134,14 +134,14 @@ TEST_F(NodeCoordinatorTest, DeadlocksAreFoundThroughBranchesThatHaveVoted) {
   const txn::Xid younger = begin();
   EXPECT_EQ(vote(older, "a", session), Verdict::taken);
   const std::vector waits{waiting(older, "b"), waiting(younger, "a")};
-  EXPECT_THAT(coordinator().find_deadlocks(session, waits)->victims, ::testing::IsEmpty());
+  EXPECT_THAT(coordinator().sessions().find_deadlocks(session, waits)->victims, ::testing::IsEmpty());
   EXPECT_EQ(vote(younger, "b", session), Verdict::taken);
   node.pass(100);
-  const auto found = coordinator().find_deadlocks(session, waits);
+  const auto found = coordinator().sessions().find_deadlocks(session, waits);
   ASSERT_EQ(found->victims.size(), 1u);
   EXPECT_EQ(found->victims[0].xid, to_string(younger));
   EXPECT_EQ(found->victims[0].gives_way_to, to_string(older));
-  EXPECT_EQ(coordinator().find_deadlocks(txn::SessionNumber(7), waits).error().code,
+  EXPECT_EQ(coordinator().sessions().find_deadlocks(txn::SessionNumber(7), waits).error().code,
             Problem::Code::no_session);
 }
 

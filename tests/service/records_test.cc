@@ -17,13 +17,15 @@ TEST_F(NodeCoordinatorTest, AFinishedDecisionIsDroppedAfterItsGraceAndStaysCommi
   EXPECT_EQ(coordinator().machine().decisions().size(), 0u);
   EXPECT_EQ(outcome(xid), Verdict::committed);
   // This node remembers with which preparations; another one would not.
-  EXPECT_EQ(coordinator().outcome(xid, preparation("a"), txn::Asker::involved).verdict, Verdict::committed);
-  EXPECT_EQ(coordinator().outcome(xid, preparation("a", 9), txn::Asker::involved).verdict,
+  EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a"), txn::Asker::involved).verdict,
+            Verdict::committed);
+  EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a", 9), txn::Asker::involved).verdict,
             Verdict::rolled_back);
   node.restart();
   node.until_it_leads();
   EXPECT_EQ(outcome(xid), Verdict::committed);
-  EXPECT_EQ(coordinator().outcome(xid, preparation("a"), txn::Asker::involved).verdict, Verdict::forgotten);
+  EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a"), txn::Asker::involved).verdict,
+            Verdict::forgotten);
 }
 
 TEST_F(NodeCoordinatorTest, ManyFinishedDecisionsShareARecord) {
@@ -70,14 +72,14 @@ class AFloodOfConfirmations : public NodeCoordinatorTest {
   void finish_all(std::uint32_t timeout_s) {
     const auto session = open_session({{"a", 1}});
     for (std::size_t i = 0; i < count; ++i) {
-      const txn::Xid xid = coordinator().begin(timeout_s)->xid;
+      const txn::Xid xid = coordinator().transactions().begin(timeout_s)->xid;
       ASSERT_EQ(vote(xid, "a", session), Verdict::taken);
-      coordinator().commit({xid, {preparation("a")}, 0}, [](const txn::Answer&) {});
+      coordinator().transactions().commit({xid, {preparation("a")}, 0}, [](const txn::Answer&) {});
     }
     node.turn();
     std::vector<Command> commands;
-    coordinator().poll({session, count, 0},
-                       [&](Result<Polled, Problem> polled) { commands = std::move(polled->commands); });
+    coordinator().sessions().poll(
+        {session, count, 0}, [&](Result<Polled, Problem> polled) { commands = std::move(polled->commands); });
     node.turn();
     ASSERT_EQ(commands.size(), count);
     for (const Command& command : commands) report_done(session, command);

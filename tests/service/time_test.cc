@@ -12,21 +12,23 @@ class Time : public ::testing::Test {
  protected:
   // Commits a transaction, which stamps the log, and returns when it began.
   std::uint64_t commit_one() {
-    const auto begun = node.coordinator().begin(30);
+    const auto begun = node.coordinator().transactions().begin(30);
     EXPECT_TRUE(begun.ok());
     const txn::Preparation preparation{*txn::BranchName::from("a"), txn::Nonce(1)};
-    EXPECT_EQ(
-        node.coordinator().vote({begun->xid, preparation, "stock", txn::Ballot::prepared, {}, 0}).verdict,
-        txn::Verdict::taken);
-    node.coordinator().commit({begun->xid, {preparation}, 0},
-                              [this](const txn::Answer& answer) { verdict = answer.verdict; });
+    EXPECT_EQ(node.coordinator()
+                  .transactions()
+                  .vote({begun->xid, preparation, "stock", txn::Ballot::prepared, {}, 0})
+                  .verdict,
+              txn::Verdict::taken);
+    node.coordinator().transactions().commit({begun->xid, {preparation}, 0},
+                                             [this](const txn::Answer& answer) { verdict = answer.verdict; });
     node.turn();
     EXPECT_EQ(verdict, txn::Verdict::committed);
     last = begun->xid;
     return begun->xid.begin_ms;
   }
   std::string clock_check() {
-    for (const Check& check : node.coordinator().checks()) {
+    for (const Check& check : node.coordinator().status().checks()) {
       if (check.name == "clock") return check.ok ? "ok" : check.detail;
     }
     return "missing";
@@ -48,7 +50,7 @@ TEST_F(Time, ThatWasYearsAheadIsSetBackByTheNextLeader) {
   node.until_it_leads();
   EXPECT_LT(commit_one(), LoneNode::began_ms + 3'600'000);
   const auto outcome = [&](const txn::Xid& xid) {
-    return node.coordinator().outcome(xid, std::nullopt, txn::Asker::watcher).verdict;
+    return node.coordinator().transactions().outcome(xid, std::nullopt, txn::Asker::watcher).verdict;
   };
   EXPECT_EQ(outcome(from_the_future), txn::Verdict::committed) << "what was decided stays decided";
   node.restart();

@@ -133,7 +133,7 @@ void CellInProcess::on_loop(const std::function<void(services::Coordinator&)>& t
 CellInProcess::Figures CellInProcess::figures() {
   Figures figures;
   on_loop([&](services::Coordinator& coordinator) {
-    const auto metrics = coordinator.metrics();
+    const auto metrics = coordinator.status().metrics();
     const auto number = [&](const char* name) { return static_cast<std::uint64_t>(value_of(metrics, name)); };
     figures.records = number("vow_records_applied_total");
     figures.record_bytes = number("vow_record_bytes_applied_total");

@@ -14,7 +14,13 @@
 namespace vow::testing {
 
 // What a test does not script is answered with `taken`, or an empty success.
-class ScriptedCoordinator : public services::Coordinator {
+class ScriptedCoordinator : public services::Coordinator,
+                            public services::SessionApi,
+                            public services::TxnApi,
+                            public services::SagaApi,
+                            public services::LockApi,
+                            public services::AdminApi,
+                            public services::StatusApi {
  public:
   using Problem = services::Problem;
 
@@ -44,6 +50,16 @@ class ScriptedCoordinator : public services::Coordinator {
 
   static txn::Answer taken() { return {txn::Verdict::taken}; }
 
+  services::SessionApi& sessions() override { return *this; }
+  services::TxnApi& transactions() override { return *this; }
+  services::SagaApi& sagas() override { return *this; }
+  services::LockApi& locks() override { return *this; }
+  services::AdminApi& admin() override { return *this; }
+  services::StatusApi& status() override { return *this; }
+  Problem not_leading() const override {
+    return {Problem::Code::ask_leader, "not the leader", leader().client};
+  }
+
   Result<services::SessionOpened, Problem> open_session(const services::OpenSession& request) override {
     return on_open_session(request);
   }
@@ -53,7 +69,7 @@ class ScriptedCoordinator : public services::Coordinator {
   void report(txn::SessionNumber session, const services::Report& report) override {
     on_report(session, report);
   }
-  Result<wire::Sagas, Problem> running(const wire::Sagas& among) const override { return among; }
+  wire::Sagas running(const wire::Sagas& among) const override { return among; }
   Result<wire::Deadlocks, Problem> find_deadlocks(txn::SessionNumber, std::vector<wire::Wait>) override {
     return wire::Deadlocks();
   }
@@ -93,37 +109,43 @@ class ScriptedCoordinator : public services::Coordinator {
   services::MemberAddresses leader() const override { return leader_at; }
 
   // What people are shown, and operators do: for who overrides it.
-  std::vector<services::TransactionShown> list(const services::TransactionFilter&) const override {
+  std::vector<services::TransactionShown> list_transactions(
+      const services::TransactionFilter&) const override {
     return {};
   }
   std::optional<services::TransactionShown> show(const txn::Xid&) const override { return {}; }
-  std::vector<services::SagaShown> sagas(const services::SagaFilter&) const override { return {}; }
+  std::vector<services::SagaShown> list_sagas(const services::SagaFilter&) const override { return {}; }
   std::optional<services::SagaShown> show(const sagas::SagaId& saga) const override {
     services::SagaShown shown;
     shown.saga = to_string(saga);
     return shown;
   }
   void search(const wire::SearchHistory&, services::HistoryDone done) override { done(wire::History()); }
-  std::vector<services::SessionShown> sessions() const override { return {}; }
-  std::vector<services::ResourceShown> resources() const override { return {}; }
+  std::vector<services::SessionShown> list_sessions() const override { return {}; }
+  std::vector<services::ResourceShown> list_resources() const override { return {}; }
   const node::Node& node() const override {
     check_failed(__FILE__, __LINE__, "node()", "there is none behind a scripted coordinator");
   }
   bool is_leading() const override { return true; }
   std::map<NodeId, services::MemberAddresses> members() const override { return {}; }
-  void status(const wire::AwaitStatus&, services::Done<wire::Status> done) override { done(wire::Status()); }
+  void await_status(const wire::AwaitStatus&, services::Done<wire::Status> done) override {
+    done(wire::Status());
+  }
   wire::Samples samples(const wire::ListSamples&) const override { return {}; }
   std::vector<services::Metric> metrics() const override { return {}; }
   std::vector<services::Check> checks() const override { return {}; }
   Result<void, Problem> retry(const txn::Xid&) override { return {}; }
-  void force(const txn::Xid&, txn::BranchName, bool, services::OperatorWord, ForceDone done) override {
+  void force(const txn::Xid&, txn::BranchName, bool, services::OperatorWord,
+             services::Done<void> done) override {
     done({});
   }
   Result<void, Problem> retry(const sagas::SagaId&) override { return {}; }
-  void act(const sagas::SagaId&, sagas::Act, const std::string&, ForceDone done) override { done({}); }
-  void add_member(NodeId, services::MemberAddresses, ForceDone done) override { done({}); }
-  void promote_member(NodeId, ForceDone done) override { done({}); }
-  void remove_member(NodeId, ForceDone done) override { done({}); }
+  void act(const sagas::SagaId&, sagas::Act, const std::string&, services::Done<void> done) override {
+    done({});
+  }
+  void add_member(NodeId, services::MemberAddresses, services::Done<void> done) override { done({}); }
+  void promote_member(NodeId, services::Done<void> done) override { done({}); }
+  void remove_member(NodeId, services::Done<void> done) override { done({}); }
   Result<void, Problem> transfer_leadership(NodeId) override { return {}; }
 };
 

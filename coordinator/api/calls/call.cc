@@ -8,8 +8,15 @@ using Code = services::Problem::Code;
 
 void Call::carry_out(services::Coordinator& coordinator, std::function<void()> done) {
   done_ = std::move(done);
-  for (std::size_t nth = 0; nth < requests_; ++nth)
-    if (!problems_.contains(nth)) ask(coordinator, nth);
+  for (std::size_t nth = 0; nth < requests_; ++nth) {
+    if (problems_.contains(nth)) continue;
+    if (method.is_leader_only && !coordinator.is_leading()) {
+      const services::Problem problem = coordinator.not_leading();
+      settle(coordinator, nth, &problem);
+    } else {
+      ask(coordinator, nth);
+    }
+  }
 }
 
 void Call::settle(const services::Coordinator& at, std::size_t nth, const services::Problem* problem) {

@@ -38,6 +38,7 @@ struct Method {
   std::string_view path;  // "/v1/transactions/{xid}/votes"
   std::string_view role;
   bool is_harmless_again = false;  // the call may simply be repeated if there is no answer
+  bool is_leader_only = false;     // other nodes reject the call without running its handler
   std::span<const Field> takes;
 };
 

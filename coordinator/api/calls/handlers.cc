@@ -1,5 +1,6 @@
 // What the coordinator does for each call of thrift/client.thrift. A handler has the name of its call. It runs
 // on the loop, and returns its answer or gives it to `done` later. Its request is within the limits.
+// Its first parameter, or its class, selects the service that it receives.
 #include "coordinator/api/calls/cluster_view.h"
 #include "coordinator/api/calls/typed_call.h"
 #include "thrift/gen/client/Coordinator.h"
@@ -8,17 +9,12 @@
 namespace vow::api {
 namespace {
 
-using services::Coordinator;
-using services::Done;
-using services::number;
-using services::Problem;
-using ActDone = Coordinator::ForceDone;
+using namespace services;
 
 NodeId node_in(const std::string& text) { return NodeId(std::stoull(text)); }
 sagas::SagaId saga_in(const std::string& text) {
   return sagas::parse_saga_id(text).value_or(sagas::SagaId());
 }
-Failure<Problem> not_found(std::string what) { return {{Problem::Code::not_found, std::move(what), {}}}; }
 
 template <class List, class Item>
 List listed(const Coordinator& at, std::vector<Item> List::*as, std::vector<Item> items) {
@@ -36,8 +32,8 @@ constexpr auto ping = nullptr;
 
 // --- sessions
 
-Result<wire::SessionOpened, Problem> open_session(Coordinator& at, const wire::OpenSession& request) {
-  services::OpenSession open{request.process, {}, static_cast<std::uint64_t>(request.owner)};
+Result<wire::SessionOpened, Problem> open_session(SessionApi& at, const wire::OpenSession& request) {
+  OpenSession open{request.process, {}, static_cast<std::uint64_t>(request.owner)};
   for (const wire::Served& each : request.serves)
     open.serves.push_back({each.resource, static_cast<std::uint32_t>(each.weight)});
   for (const std::string& step : request.steps) open.serves.push_back({.resource = step});
@@ -54,38 +50,40 @@ Result<wire::SessionOpened, Problem> open_session(Coordinator& at, const wire::O
   return answer;
 }
 wire::Done close_session(Coordinator& at, const wire::CloseSession& request) {
-  at.close_session(session_in(request.session));
+  if (at.is_leading()) at.sessions().close_session(session_in(request.session));
   return {};
 }
-constexpr auto poll = &Coordinator::poll;
+constexpr auto poll = &SessionApi::poll;
 wire::Done report(Coordinator& at, const Reports& request) {
-  for (const services::Report& each : request.reports) at.report(request.session, each);
+  if (!at.is_leading()) return {};
+  SessionApi& sessions = at.sessions();
+  for (const Report& each : request.reports) sessions.report(request.session, each);
   return {};
 }
-auto find_deadlocks(Coordinator& at, wire::Waits request) {
+auto find_deadlocks(SessionApi& at, wire::Waits request) {
   return at.find_deadlocks(session_in(request.session), std::move(request.waits));
 }
 
 // --- transactions
 
-Result<wire::Begun, Problem> begin_transaction(Coordinator& at, const wire::Begin& request) {
+Result<wire::Begun, Problem> begin_transaction(TxnApi& at, const wire::Begin& request) {
   const auto begun = at.begin(static_cast<std::uint32_t>(request.timeout_s));
   if (!begun) return Failure{begun.error()};
   wire::Begun answer;
   answer.xid = to_string(begun->xid);
   return answer;
 }
-constexpr auto enlist = &Coordinator::enlist, enlistments = enlist;
-constexpr auto vote = &Coordinator::vote, votes = vote;
-constexpr auto commit = &Coordinator::commit, commits = commit;
-constexpr auto rollback = &Coordinator::rollback, rollbacks = rollback;
-auto outcome(Coordinator& at, const Question& asked) { return at.outcome(asked.xid, asked.of, asked.asker); }
+constexpr auto enlist = &TxnApi::enlist, enlistments = enlist;
+constexpr auto vote = &TxnApi::vote, votes = vote;
+constexpr auto commit = &TxnApi::commit, commits = commit;
+constexpr auto rollback = &TxnApi::rollback, rollbacks = rollback;
+auto outcome(TxnApi& at, const Question& asked) { return at.outcome(asked.xid, asked.of, asked.asker); }
 constexpr auto outcomes = outcome;
 
 // --- sagas
 
-constexpr auto running_sagas = &Coordinator::running;
-void add_step(Coordinator& at, wire::AddStep request, Done<wire::SagaStands> done) {
+constexpr auto running_sagas = &SagaApi::running;
+void add_step(SagaApi& at, wire::AddStep request, Done<wire::SagaStands> done) {
   sagas::AddStep added{saga_in(request.saga), static_cast<std::size_t>(request.place), {}};
   added.step.name = std::move(request.name);
   added.step.call = std::move(request.call);
@@ -95,29 +93,29 @@ void add_step(Coordinator& at, wire::AddStep request, Done<wire::SagaStands> don
   added.step.is_pivot = request.pivot;
   at.add_step(std::move(added), static_cast<std::uint32_t>(request.wait_ms), std::move(done));
 }
-void end_saga(Coordinator& at, const wire::EndSaga& request, Done<wire::SagaStands> done) {
+void end_saga(SagaApi& at, const wire::EndSaga& request, Done<wire::SagaStands> done) {
   const auto undo = request.__isset.undo ? std::optional(request.undo) : std::nullopt;
   at.end_saga(saga_in(request.saga), undo, std::move(done));
 }
-void await_saga(Coordinator& at, const wire::AwaitSaga& request, Done<wire::SagaStands> done) {
+void await_saga(SagaApi& at, const wire::AwaitSaga& request, Done<wire::SagaStands> done) {
   at.await_saga(saga_in(request.saga), static_cast<std::uint32_t>(request.wait_ms), std::move(done));
 }
 auto list_sagas(Coordinator& at, const wire::ListSagas& request) {
   return listed(at, &wire::SagasShown::sagas,
-                at.sagas({.state = request.state,
-                          .name = request.name,
-                          .limit = static_cast<std::size_t>(request.limit),
-                          .unfinished = request.unfinished,
-                          .after = saga_in(request.after)}));
+                at.status().list_sagas({.state = request.state,
+                                        .name = request.name,
+                                        .limit = static_cast<std::size_t>(request.limit),
+                                        .unfinished = request.unfinished,
+                                        .after = saga_in(request.after)}));
 }
-Result<wire::SagaShown, Problem> show_saga(Coordinator& at, const wire::Saga& request) {
+Result<wire::SagaShown, Problem> show_saga(StatusApi& at, const wire::Saga& request) {
   if (auto shown = at.show(saga_in(request.saga))) return *std::move(shown);
-  return not_found(
-      fmt::format("this node knows no saga {}: it may never have begun, or have ended long "
-                  "ago or before this node was started",
-                  request.saga));
+  return reject(Code::not_found,
+                fmt::format("this node knows no saga {}: it may never have begun, or have ended long "
+                            "ago or before this node was started",
+                            request.saga));
 }
-void act_on_saga(Coordinator& at, const wire::ActOnSaga& request, ActDone done) {
+void act_on_saga(AdminApi& at, const wire::ActOnSaga& request, Done<void> done) {
   if (request.act == wire::SagaAct::try_again) return done(at.retry(saga_in(request.saga)));
   at.act(saga_in(request.saga),
          {.kind = static_cast<sagas::Act::Kind>(request.act),
@@ -130,69 +128,71 @@ void act_on_saga(Coordinator& at, const wire::ActOnSaga& request, ActDone done) 
 
 // --- named locks
 
-constexpr auto open_lease = &Coordinator::open_lease;
-constexpr auto renew_lease = &Coordinator::renew_lease;
-constexpr auto close_lease = &Coordinator::close_lease;
-constexpr auto acquire_lock = &Coordinator::acquire_lock;
-constexpr auto release_lock = &Coordinator::release_lock;
-constexpr auto revoke_lock = &Coordinator::revoke_lock;
+constexpr auto open_lease = &LockApi::open_lease;
+constexpr auto renew_lease = &LockApi::renew_lease;
+constexpr auto close_lease = &LockApi::close_lease;
+constexpr auto acquire_lock = &LockApi::acquire_lock;
+constexpr auto release_lock = &LockApi::release_lock;
+constexpr auto revoke_lock = &LockApi::revoke_lock;
 auto list_locks(Coordinator& at, const wire::ListLocks& request) {
-  return listed(at, &wire::Locks::locks, at.list_locks(request));
+  return listed(at, &wire::Locks::locks, at.status().list_locks(request));
 }
 
 // --- status and history
 
-constexpr auto show_status = &Coordinator::status;
-constexpr auto list_samples = &Coordinator::samples;
+constexpr auto show_status = &StatusApi::await_status;
+constexpr auto list_samples = &StatusApi::samples;
 void search_history(Coordinator& at, const wire::SearchHistory& request, Done<wire::History> done) {
-  at.search(request, [node = to_string(at.node().self()), done](Result<wire::History, Problem> found) {
-    if (found) found->node = node;
-    done(std::move(found));
-  });
+  at.status().search(request,
+                     [node = to_string(at.node().self()), done](Result<wire::History, Problem> found) {
+                       if (found) found->node = node;
+                       done(std::move(found));
+                     });
 }
 
 // --- operators
 
 auto list_transactions(Coordinator& at, const wire::ListTransactions& request) {
   return listed(at, &wire::Transactions::transactions,
-                at.list({.state = request.state,
-                         .resource = request.resource,
-                         .limit = static_cast<std::size_t>(request.limit),
-                         .unfinished = request.unfinished,
-                         .after = xid_in(request.after)}));
+                at.status().list_transactions({.state = request.state,
+                                               .resource = request.resource,
+                                               .limit = static_cast<std::size_t>(request.limit),
+                                               .unfinished = request.unfinished,
+                                               .after = xid_in(request.after)}));
 }
 Result<wire::TransactionShown, Problem> show_transaction(Coordinator& at, const wire::Transaction& request) {
-  if (auto shown = at.show(xid_in(request.xid))) return *std::move(shown);
+  if (auto shown = at.status().show(xid_in(request.xid))) return *std::move(shown);
   const std::string advice = at.is_leading() ? "it may never have been begun, or be long forgotten"
                                              : "this node does not lead: the leader may know more";
-  return not_found(
+  return reject(
+      Code::not_found,
       fmt::format("this node has nothing to show of {}: {}; ask for its outcome to learn what became of it",
                   request.xid, advice));
 }
 auto list_sessions(Coordinator& at, const wire::Nothing&) {
-  return listed(at, &wire::Sessions::sessions, at.sessions());
+  return listed(at, &wire::Sessions::sessions, at.status().list_sessions());
 }
 auto list_resources(Coordinator& at, const wire::Nothing&) {
-  return listed(at, &wire::Resources::resources, at.resources());
+  return listed(at, &wire::Resources::resources, at.status().list_resources());
 }
 auto show_cluster(Coordinator& at, const wire::Nothing&) { return view_cluster(at); }
 auto show_versions(Coordinator& at, const wire::Nothing&) { return view_versions(at); }
-auto retry_branches(Coordinator& at, const wire::Retry& request) { return at.retry(xid_in(request.xid)); }
-void force(Coordinator& at, const wire::Force& request, ActDone done) {
+auto retry_branches(AdminApi& at, const wire::Retry& request) { return at.retry(xid_in(request.xid)); }
+void force(AdminApi& at, const wire::Force& request, Done<void> done) {
   at.force(xid_in(request.xid), *txn::BranchName::from(request.branch), request.committed,
            {.who = request.who, .why = request.why}, std::move(done));
 }
-void add_member(Coordinator& at, const wire::AddMember& request, ActDone done) {
+void add_member(AdminApi& at, const wire::AddMember& request, Done<void> done) {
   at.add_member(node_in(request.node), {.peer = request.peer, .client = request.client, .http = request.http},
                 std::move(done));
 }
-void promote_member(Coordinator& at, const wire::ChangeMember& request, ActDone done) {
+void promote_member(AdminApi& at, const wire::ChangeMember& request, Done<void> done) {
   at.promote_member(node_in(request.node), std::move(done));
 }
-void remove_member(Coordinator& at, const wire::ChangeMember& request, ActDone done) {
+void remove_member(AdminApi& at, const wire::ChangeMember& request, Done<void> done) {
   at.remove_member(node_in(request.node), std::move(done));
 }
-auto transfer_leadership(Coordinator& at, const wire::ChangeMember& request) {
+auto transfer_leadership(AdminApi& at, const wire::ChangeMember& request) {
   return at.transfer_leadership(node_in(request.node));
 }
 

@@ -28,6 +28,31 @@ T element_of(T);
 template <class T>
 T element_of(std::vector<T>);
 
+// Only for decltype: the object that a handler works on, which is its class or its first parameter.
+template <class Member, class Service>
+Service& receiver_of(Member Service::*);
+template <class Returned, class Service, class... Rest>
+Service& receiver_of(Returned (*)(Service&, Rest...));
+
+// Returns the coordinator itself, or its service of type `Service`.
+template <class Service, const Method& method>
+Service service_of(services::Coordinator& at) {
+  using namespace services;
+  if constexpr (std::is_same_v<Service, Coordinator&>) {
+    return at;
+  } else if constexpr (std::is_same_v<Service, TxnApi&>) {
+    return at.transactions();
+  } else if constexpr (std::is_same_v<Service, StatusApi&>) {
+    return at.status();
+  } else {
+    static_assert(method.is_leader_only, "the call needs the annotation leader_only in thrift/client.thrift");
+    if constexpr (std::is_same_v<Service, SessionApi&>) return at.sessions();
+    if constexpr (std::is_same_v<Service, SagaApi&>) return at.sagas();
+    if constexpr (std::is_same_v<Service, LockApi&>) return at.locks();
+    if constexpr (std::is_same_v<Service, AdminApi&>) return at.admin();
+  }
+}
+
 // Thrift has generated `Arguments` and `Results`. For `handler`, see handlers.cc.
 template <const Method& described, class Arguments, class Results, auto handler>
 class TypedCall final : public Call {
@@ -104,13 +129,16 @@ class TypedCall final : public Call {
   }
 
   void ask(services::Coordinator& at, std::size_t nth) override {
-    Request& request = exchanges_[nth].request;
-    if constexpr (std::is_invocable_v<decltype(handler), services::Coordinator&, Request>)
-      keep(at, nth, std::invoke(handler, at, std::move(request)));
-    else if constexpr (!std::is_null_pointer_v<decltype(handler)>)
-      std::invoke(handler, at, std::move(request), [this, alive = shared_from_this(), &at, nth](auto result) {
-        keep(at, nth, std::move(result));
-      });
+    if constexpr (!std::is_null_pointer_v<decltype(handler)>) {
+      auto& service = service_of<decltype(receiver_of(handler)), described>(at);
+      Request& request = exchanges_[nth].request;
+      if constexpr (std::is_invocable_v<decltype(handler), decltype(service), Request>)
+        keep(at, nth, std::invoke(handler, service, std::move(request)));
+      else
+        std::invoke(
+            handler, service, std::move(request),
+            [this, alive = shared_from_this(), &at, nth](auto result) { keep(at, nth, std::move(result)); });
+    }
   }
 
   template <class T>

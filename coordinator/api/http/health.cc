@@ -30,7 +30,7 @@ Answer readyz(const RequestContext& context) {
       std::any_of(context.parameters.begin(), context.parameters.end(),
                   [](const auto& each) { return each.first == "verbose" && each.second != "false"; });
   return look_at(
-      context, [](const Coordinator& coordinator) { return coordinator.checks(); },
+      context, [](Coordinator& coordinator) { return coordinator.status().checks(); },
       [is_verbose](const std::vector<Check>& checks) {
         bool is_ready = true;
         std::string text;
@@ -59,7 +59,7 @@ Answer metrics(const RequestContext& context) {
     return response;
   };
   return look_at(
-      context, [](const Coordinator& coordinator) { return coordinator.metrics(); },
+      context, [](Coordinator& coordinator) { return coordinator.status().metrics(); },
       [show](const std::vector<Metric>& seen) { return show(seen, true); },
       [show] { return show({}, false); });
 }

@@ -49,10 +49,10 @@ inline constexpr std::chrono::milliseconds loop_patience{1000};
 // loop does not answer.
 template <class Look, class Show>
 Answer look_at(const RequestContext& context, Look look, Show show, std::function<Response()> unseen) {
-  using Seen = decltype(look(std::declval<const services::Coordinator&>()));
+  using Seen = decltype(look(std::declval<services::Coordinator&>()));
   const auto seen = std::make_shared<Seen>();
   const bool is_taken =
-      context.loop.post([seen, look, done = context.done](const services::Coordinator& coordinator) {
+      context.loop.post([seen, look, done = context.done](services::Coordinator& coordinator) {
         *seen = look(coordinator);
         done();
       });

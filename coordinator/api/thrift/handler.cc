@@ -142,7 +142,8 @@ void Handler::closed(net::Io& io, const CallId& connection) {
   if (sessions.empty()) return;
   end_of_burst(io);  // polls that came before must reach the loop before this
   const auto cut_off = [all = sessions.mapped(), over = number_of_connection(connection)](auto& coordinator) {
-    for (const txn::SessionNumber session : all) coordinator.cut_off(session, over);
+    if (!coordinator.is_leading()) return;
+    for (const txn::SessionNumber session : all) coordinator.sessions().cut_off(session, over);
   };
   (void)loop_.post(cut_off);  // if the loop accepts no more, the sessions expire as usual
 }

@@ -1,12 +1,11 @@
-// What operators ask of a coordinator.
+#include "coordinator/service/admin/admin_service.h"
+
 #include <algorithm>
 
 #include <fmt/format.h>
 
 #include "coordinator/common/base/strings.h"
-#include "coordinator/service/node_coordinator.h"
 #include "coordinator/service/txn/txn_view.h"
-#include "coordinator/state/txn/resolve.h"
 
 namespace vow::services {
 namespace {
@@ -15,35 +14,35 @@ Problem problem_of(raft::Refusal refusal, NodeId node) {
   using raft::Refusal;
   switch (refusal) {
     case Refusal::not_leader:
-      return {Problem::Code::not_ready, "this node has just lost leadership; try again", {}};
+      return {Code::not_ready, "this node has just lost leadership; try again", {}};
     case Refusal::transferring:
-      return {Problem::Code::not_ready, "leadership is being transferred to another node; try again", {}};
+      return {Code::not_ready, "leadership is being transferred to another node; try again", {}};
     case Refusal::overloaded:
-      return {Problem::Code::overloaded, "too many changes wait to be replicated; try again later", {}};
+      return {Code::overloaded, "too many changes wait to be replicated; try again later", {}};
     case Refusal::not_ready:
-      return {Problem::Code::not_ready, "this leader has only just been elected; try again", {}};
+      return {Code::not_ready, "this leader has only just been elected; try again", {}};
     case Refusal::change_in_progress:
-      return {Problem::Code::not_ready, "the previous change of members is not finished; try again", {}};
+      return {Code::not_ready, "the previous change of members is not finished; try again", {}};
     case Refusal::learner_behind:
-      return {Problem::Code::not_ready,
+      return {Code::not_ready,
               fmt::format("node {} has not caught up yet; `vow cluster status` shows how far it is",
                           node.value()),
               {}};
     case Refusal::older_program:
       return {
-          Problem::Code::not_ready,
+          Code::not_ready,
           fmt::format("node {} runs an older program, which does not understand all records of this cell: "
                       "install the version that the others run, as `vow cluster versions` shows",
                       node.value()),
           {}};
     case Refusal::invalid:
-      return {Problem::Code::invalid, "the cell would then have no voter, or too many members", {}};
+      return {Code::invalid, "the cell would then have no voter, or too many members", {}};
     case Refusal::unchanged:
-      return {Problem::Code::invalid, "the cell is already as requested", {}};
+      return {Code::invalid, "the cell is already as requested", {}};
     case Refusal::unknown_node:
-      return {Problem::Code::not_found, fmt::format("node {} is not a voter of this cell", node.value()), {}};
+      return {Code::not_found, fmt::format("node {} is not a voter of this cell", node.value()), {}};
   }
-  return {Problem::Code::invalid, "refused", {}};
+  return {Code::invalid, "refused", {}};
 }
 
 // Why an act has no effect on a saga.
@@ -64,14 +63,14 @@ std::string_view why_not(sagas::Act::Kind act) {
 }
 
 Problem unknown_fate() {
-  return {Problem::Code::unknown,
+  return {Code::unknown,
           "leadership was lost while the change was being replicated, so it may or may not have happened. "
           "Check before you repeat it",
           {}};
 }
 
 // Passes on the result of something that was to be replicated.
-node::CommandDone tell(Coordinator::ForceDone done, NodeId node) {
+node::CommandDone tell(Done<void> done, NodeId node) {
   return [done = std::move(done), node](const node::CommandResult& result) {
     switch (result.outcome) {
       case node::Outcome::done:
@@ -84,79 +83,61 @@ node::CommandDone tell(Coordinator::ForceDone done, NodeId node) {
   };
 }
 
+Failure<Problem> no_such_saga(const sagas::SagaId& saga) {
+  return reject(Code::not_found,
+                fmt::format("saga {} does not run: it has ended, or never began", to_string(saga)));
+}
+
 raft::Membership membership_of(const raft::Configuration& configuration) {
   return {.voters = configuration.voters, .learners = configuration.learners};
 }
 
 }  // namespace
 
-Result<void, Problem> NodeCoordinator::retry(const txn::Xid& xid) {
-  if (!leading_) return Failure{not_leading()};
-  if (leading_->transactions().retry(xid)) return {};
-  return Failure{Problem{Problem::Code::not_found,
-                         fmt::format("no branch of {} has an unfinished command", txn::to_string(xid)),
-                         {}}};
+Result<void, Problem> AdminService::retry(const txn::Xid& xid) {
+  if (leader_.delivery.retry(xid, leader_.monotonic_ms())) return {};
+  return reject(Code::not_found,
+                fmt::format("no branch of {} has an unfinished command", txn::to_string(xid)));
 }
 
-void NodeCoordinator::force(const txn::Xid& xid, txn::BranchName branch, bool committed, OperatorWord word,
-                            ForceDone done) {
-  if (!leading_) return done(Failure{not_leading()});
-  const txn::Transaction* transaction = leading_->transactions().open().find(xid);
+void AdminService::force(const txn::Xid& xid, txn::BranchName branch, bool committed, OperatorWord word,
+                         Done<void> done) {
+  const txn::Transaction* transaction = transactions_.open().find(xid);
   const bool ends = transaction != nullptr && (transaction->state == txn::State::committing ||
                                                transaction->state == txn::State::rolling_back);
-  if (!ends) {
-    return done(Failure{Problem{Problem::Code::not_found,
-                                fmt::format("{} is not decided yet, or all its branches are done: only a "
+  if (!ends)
+    return done(
+        reject(Code::not_found, fmt::format("{} is not decided yet, or all its branches are done: only a "
                                             "branch that cannot finish can be forced",
-                                            txn::to_string(xid)),
-                                {}}});
-  }
+                                            txn::to_string(xid))));
   using Standing = txn::OpenBranch::Standing;
   const auto is_it = [&](const txn::OpenBranch& each) {
     const bool has_ended = each.standing == Standing::finished || each.standing == Standing::read_only ||
                            each.standing == Standing::refused;
     return each.preparation.branch == branch && !has_ended;
   };
-  if (std::none_of(transaction->branches.begin(), transaction->branches.end(), is_it)) {
-    return done(
-        Failure{Problem{Problem::Code::not_found,
-                        fmt::format("{} has no unfinished branch {}", txn::to_string(xid), branch.view()),
-                        {}}});
-  }
-  const txn::Force force{leading_->clock_ms(), xid, branch, committed, std::move(word.who),
+  if (std::none_of(transaction->branches.begin(), transaction->branches.end(), is_it))
+    return done(reject(Code::not_found,
+                       fmt::format("{} has no unfinished branch {}", txn::to_string(xid), branch.view())));
+  const txn::Force force{leader_.clock_ms(), xid, branch, committed, std::move(word.who),
                          std::move(word.why)};
-  node_->submit(Payload(machine::encode(force)), tell(std::move(done), NodeId()));
+  leader_.node.submit(Payload(machine::encode(force)), tell(std::move(done), NodeId()));
 }
 
-namespace {
-
-Failure<Problem> no_such_saga(const sagas::SagaId& saga) {
-  return Failure{Problem{Problem::Code::not_found,
-                         fmt::format("saga {} does not run: it has ended, or never began", to_string(saga)),
-                         {}}};
+Result<void, Problem> AdminService::retry(const sagas::SagaId& saga) {
+  if (leader_.machine.sagas().find(saga) == nullptr) return no_such_saga(saga);
+  if (sagas_.retry(saga)) return {};
+  return reject(Code::not_found,
+                fmt::format("no step of saga {} waits for another attempt", to_string(saga)));
 }
 
-}  // namespace
-
-Result<void, Problem> NodeCoordinator::retry(const sagas::SagaId& saga) {
-  if (!leading_) return Failure{not_leading()};
-  if (machine().sagas().find(saga) == nullptr) return no_such_saga(saga);
-  if (leading_->sagas().retry(saga)) return {};
-  return Failure{Problem{Problem::Code::not_found,
-                         fmt::format("no step of saga {} waits for another attempt", to_string(saga)),
-                         {}}};
-}
-
-void NodeCoordinator::act(const sagas::SagaId& id, sagas::Act act, const std::string& step, ForceDone done) {
-  if (!leading_) return done(Failure{not_leading()});
-  const sagas::Saga* const saga = machine().sagas().find(id);
+void AdminService::act(const sagas::SagaId& id, sagas::Act act, const std::string& step, Done<void> done) {
+  const sagas::Saga* const saga = leader_.machine.sagas().find(id);
   if (saga == nullptr) return done(no_such_saga(id));
   const auto& steps = saga->definition().steps;
   const auto at =
       std::find_if(steps.begin(), steps.end(), [&](const sagas::Step& each) { return each.name == step; });
-  const auto refuse = [&](std::string why) {
-    done(Failure{Problem{Problem::Code::invalid, std::move(why), {}}});
-  };
+  const auto refuse = [&](std::string why) { done(reject(Code::invalid, std::move(why))); };
   if (act.kind == sagas::Act::Kind::skip) {
     if (at == steps.end()) return refuse(fmt::format("saga {} has no step {}", to_string(id), quoted(step)));
     act.step = static_cast<std::size_t>(at - steps.begin());
@@ -175,7 +156,7 @@ void NodeCoordinator::act(const sagas::SagaId& id, sagas::Act act, const std::st
       return refuse(
           fmt::format("saga {} has not turned back, so step {} cannot count as undone", to_string(id), step));
   }
-  act.at_ms = leading_->clock_ms();
+  act.at_ms = leader_.clock_ms();
   // Tried on a copy, so that whoever asks is told why it cannot be.
   if (!sagas::Saga(*saga).act(act))
     return refuse(fmt::format("saga {} is {}{}, so this cannot be: {}", to_string(id), name(saga->state()),
@@ -183,63 +164,52 @@ void NodeCoordinator::act(const sagas::SagaId& id, sagas::Act act, const std::st
   const auto told = [done = std::move(done)](const node::CommandResult& result) {
     const bool came_too_late = result.outcome == node::Outcome::done && result.answer == no_effect;
     if (!came_too_late) return tell(done, NodeId())(result);
-    done(Failure{Problem{Problem::Code::invalid,
-                         "the saga has gone on meanwhile, so this has changed nothing: look "
-                         "at it again",
-                         {}}});
+    done(reject(Code::invalid,
+                "the saga has gone on meanwhile, so this has changed nothing: look "
+                "at it again"));
   };
-  node_->submit(Payload(machine::encode(sagas::Acted{id, std::move(act)})), told);
+  leader_.node.submit(Payload(machine::encode(sagas::Acted{id, std::move(act)})), told);
 }
 
-void NodeCoordinator::add_member(NodeId node, MemberAddresses addresses, ForceDone done) {
-  if (!leading_) return done(Failure{not_leading()});
-  raft::Membership wanted = membership_of(node_->raft().configuration());
-  if (wanted.voters.contains(node) || wanted.learners.contains(node)) {
+void AdminService::add_member(NodeId node, MemberAddresses addresses, Done<void> done) {
+  raft::Membership wanted = membership_of(leader_.node.raft().configuration());
+  if (wanted.voters.contains(node) || wanted.learners.contains(node))
     return done(Failure{problem_of(raft::Refusal::unchanged, node)});
-  }
   wanted.learners.insert(node);
   // All members must know the new member's addresses before anyone sends it something.
-  described(node, addresses);
-  change_members(wanted, node, std::move(done));
+  set_addresses(node, addresses);
+  leader_.node.change_membership(wanted, tell(std::move(done), node));
 }
 
-void NodeCoordinator::promote_member(NodeId node, ForceDone done) {
-  if (!leading_) return done(Failure{not_leading()});
-  raft::Membership wanted = membership_of(node_->raft().configuration());
-  if (wanted.learners.erase(node) == 0) {
-    return done(
-        Failure{Problem{Problem::Code::not_found,
-                        fmt::format("node {} is not a learner of this cell; add it first", node.value()),
-                        {}}});
-  }
+void AdminService::promote_member(NodeId node, Done<void> done) {
+  raft::Membership wanted = membership_of(leader_.node.raft().configuration());
+  if (wanted.learners.erase(node) == 0)
+    return done(reject(Code::not_found,
+                       fmt::format("node {} is not a learner of this cell; add it first", node.value())));
   wanted.voters.insert(node);
-  change_members(wanted, node, std::move(done));
+  leader_.node.change_membership(wanted, tell(std::move(done), node));
 }
 
-void NodeCoordinator::remove_member(NodeId node, ForceDone done) {
-  if (!leading_) return done(Failure{not_leading()});
-  raft::Membership wanted = membership_of(node_->raft().configuration());
-  if (wanted.voters.erase(node) + wanted.learners.erase(node) == 0) {
-    return done(Failure{Problem{
-        Problem::Code::not_found, fmt::format("node {} is not a member of this cell", node.value()), {}}});
-  }
-  change_members(wanted, node, std::move(done));
+void AdminService::remove_member(NodeId node, Done<void> done) {
+  raft::Membership wanted = membership_of(leader_.node.raft().configuration());
+  if (wanted.voters.erase(node) + wanted.learners.erase(node) == 0)
+    return done(reject(Code::not_found, fmt::format("node {} is not a member of this cell", node.value())));
+  leader_.node.change_membership(wanted, tell(std::move(done), node));
 }
 
-void NodeCoordinator::change_members(const raft::Membership& wanted, NodeId node, ForceDone done) {
-  node_->change_membership(wanted, tell(std::move(done), node));
+void AdminService::set_addresses(NodeId node, const MemberAddresses& addresses) {
+  const auto known = leader_.machine.members().find(node);
+  if (known != leader_.machine.members().end() && known->second == addresses) return;
+  leader_.propose(machine::Command(machine::Describe{node, addresses}));
 }
 
-Result<void, Problem> NodeCoordinator::transfer_leadership(NodeId to) {
-  if (!leading_) return Failure{not_leading()};
-  if (const auto astray_ms = node_->clock_astray_ms(to)) {
-    return Failure{Problem{
-        Problem::Code::not_ready,
+Result<void, Problem> AdminService::transfer_leadership(NodeId to) {
+  if (const auto astray_ms = leader_.node.clock_astray_ms(to))
+    return reject(
+        Code::not_ready,
         fmt::format("the clock of node {} is {} most members' clocks: repair its time synchronisation first",
-                    to.value(), distance(*astray_ms)),
-        {}}};
-  }
-  const auto taken = node_->transfer_leadership(to);
+                    to.value(), distance(*astray_ms)));
+  const auto taken = leader_.node.transfer_leadership(to);
   if (!taken) return Failure{problem_of(taken.error(), to)};
   return {};
 }

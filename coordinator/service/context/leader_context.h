@@ -2,7 +2,6 @@
 // participants, and the way to have something replicated.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -10,30 +9,27 @@
 #include <vector>
 
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/service/context/node_context.h"
 #include "coordinator/service/delivery/delivery.h"
-#include "coordinator/service/types/history_sink.h"
-#include "coordinator/state/machine/machine.h"
 #include "coordinator/state/txn/term_clock.h"
 
 namespace vow::services {
 
 class LeaderContext {
  public:
-  // Has the command replicated. Leader::applied() is called when that is done. Leader::refused() is called if
-  // it certainly will not be done, and this node still leads.
-  using Propose = std::function<void(Payload command)>;
-
-  LeaderContext(Term leads_in, txn::Moment now, const machine::Machine& state, const DeliveryOptions& options,
-                Propose propose, Random random, History& keeper)
+  LeaderContext(Term leads_in, NodeContext& of, const DeliveryOptions& options, Random random)
       : term(leads_in),
-        machine(state),
-        history(keeper),
+        local(of),
+        node(*of.node),
+        machine(of.machine()),
+        history(*of.history),
         delivery(options, random),
-        propose_(std::move(propose)),
-        now_(now),
-        clock_(now, state.decisions().time_ms()) {}
+        now_(of.now),
+        clock_(of.now, machine.decisions().time_ms()) {}
 
   const Term term;
+  NodeContext& local;
+  node::Node& node;
   const machine::Machine& machine;
   History& history;
   Delivery delivery;
@@ -53,12 +49,14 @@ class LeaderContext {
 
   // --- what is to be replicated
   void propose(const machine::Command& command) { propose(Payload(machine::encode(command))); }
+  // Replicates the command, after which Leader::applied() is called. A command is never withdrawn: if the log has no
+  // capacity for it, it is proposed again at the next tick. An unknown outcome means that leadership is lost.
   void propose(Payload command) {
     has_proposed_ = true;
-    propose_(std::move(command));
+    node.submit(command, [this, alive = lifetime(), command](const node::CommandResult& result) {
+      if (result.outcome == node::Outcome::refused && !alive.expired()) refused_.push_back(command);
+    });
   }
-  // The node had no room for the command. It is proposed again later.
-  void refused(Payload command) { refused_.push_back(std::move(command)); }
   void propose_refused() {
     for (Payload& command : std::exchange(refused_, {})) propose(std::move(command));
   }
@@ -81,7 +79,6 @@ class LeaderContext {
 
  private:
   const std::shared_ptr<void> lifetime_ = std::make_shared<char>();
-  Propose propose_;
   txn::Moment now_;
   txn::TermClock clock_;
   std::vector<Payload> refused_;

@@ -38,6 +38,7 @@ struct DeliveryOptions {
 
 class DeliveryState {
  public:
+  [[nodiscard]] const DeliveryOptions& options() const { return options_; }
   // The resource has as many undelivered commands as is allowed, so new votes for it should be refused.
   [[nodiscard]] bool is_overloaded(const std::string& resource) const;
   [[nodiscard]] std::size_t undelivered() const { return table_.size(); }

@@ -17,12 +17,12 @@ wire::LockRequestShown shown(const locks::Entry& entry, const locks::Locks& amon
   return one;
 }
 
-LockManager::LockManager(LeaderContext& leader, Transactions& transactions)
-    : leader_(leader), transactions_(transactions), leases_(all(), leader.monotonic_ms()) {
+LockService::LockService(const LockOptions& options, LeaderContext& leader, TxnService& transactions)
+    : options_(options), leader_(leader), transactions_(transactions), leases_(all(), leader.monotonic_ms()) {
   transactions_.on_finished([this](const txn::Xid& xid) { finished(xid); });
 }
 
-wire::LockAnswer LockManager::answer_to(const locks::Request& request) const {
+wire::LockAnswer LockService::answer_to(const locks::Request& request) const {
   wire::LockAnswer answer;
   const locks::Entry* const entry = all().find(request);
   if (entry == nullptr || !entry->revoked.empty()) {
@@ -37,7 +37,7 @@ wire::LockAnswer LockManager::answer_to(const locks::Request& request) const {
   return answer;
 }
 
-void LockManager::await(const locks::Request& request, std::uint32_t wait_ms, Done<wire::LockAnswer> done) {
+void LockService::await(const locks::Request& request, std::uint32_t wait_ms, Done<wire::LockAnswer> done) {
   const locks::Entry* const entry = all().find(request);
   if (entry == nullptr || entry->is_held() || wait_ms == 0) return done(answer_to(request));
   tell(request);
@@ -46,14 +46,14 @@ void LockManager::await(const locks::Request& request, std::uint32_t wait_ms, Do
   due_.emplace(until_ms, request);
 }
 
-void LockManager::tell(locks::Request request) {
+void LockService::tell(locks::Request request) {
   const auto waiter = waiters_.extract(request);
   if (waiter.empty()) return;
   due_.erase({waiter.mapped().until_ms, request});
   waiter.mapped().done(answer_to(request));
 }
 
-void LockManager::applied(const locks::Record& record, const locks::Effect& effect) {
+void LockService::applied(const locks::Record& record, const locks::Effect& effect) {
   if (effect.kind == locks::Effect::Kind::deadlock) {
     ++counters_.deadlocks;
     const auto& refused = std::get<locks::Acquire>(record);
@@ -74,16 +74,16 @@ void LockManager::applied(const locks::Record& record, const locks::Effect& effe
   }
 }
 
-void LockManager::release(const locks::Request& request) {
+void LockService::release(const locks::Request& request) {
   if (releasing_.insert(request).second)
     leader_.propose(machine::Command(locks::Release{.request = request, .by_leader = true}));
 }
 
-void LockManager::finished(const txn::Xid& xid) {
+void LockService::finished(const txn::Xid& xid) {
   for (const locks::Request& each : all().requests_of(xid)) release(each);
 }
 
-void LockManager::look_at(const locks::Entry& entry) {
+void LockService::look_at(const locks::Entry& entry) {
   if (entry.transaction) {
     // No event says that a transaction ended with an earlier leader, or at its deadline without ever having voted.
     const txn::Answer answer = transactions_.look(*entry.transaction);
@@ -108,7 +108,7 @@ void LockManager::look_at(const locks::Entry& entry) {
   }
 }
 
-void LockManager::tick() {
+void LockService::tick() {
   for (const locks::LeaseId each : leases_.take_expired(leader_.monotonic_ms())) {
     if (all().count_of(each) > 0) ++counters_.expired;
     leader_.propose(machine::Command(locks::EndLease{each, leader_.term}));
@@ -124,13 +124,11 @@ void LockManager::tick() {
   }
 }
 
-void LockManager::end() {
+void LockService::end() {
   due_.clear();
   for (const auto& [request, waiter] : std::exchange(waiters_, {}))
-    waiter.done(
-        Failure{Problem{Problem::Code::not_ready,
-                        "this node no longer leads: ask again, the request keeps its place in the queue",
-                        {}}});
+    waiter.done(reject(Code::not_ready,
+                       "this node no longer leads: ask again, the request keeps its place in the queue"));
 }
 
 }  // namespace vow::services

@@ -1,6 +1,6 @@
-// A leader's part for named locks. The locks themselves are replicated (lock/lock_table.h). This part tells those who wait,
-// and ends what nobody else will: leases that expire, locks whose transaction is over, and locks that were revoked.
-// What clients ask is in lock_service.cc.
+// Serves named locks on the leader. The lock table itself is replicated (state/lock/lock_table.h).
+// lock_service.cc handles requests. lock_background.cc notifies waiters, expires leases, and releases locks that were
+// revoked or whose transaction has finished.
 #pragma once
 
 #include <cstdint>
@@ -20,15 +20,17 @@ struct LockOptions {
   std::size_t leases_max = 10'000;
 };
 
-class LockManager {
+class LockService final : public LockApi {
  public:
   // `leader` and `transactions` must outlive this object.
-  LockManager(LeaderContext& leader, Transactions& transactions);
+  LockService(const LockOptions& options, LeaderContext& leader, TxnService& transactions);
 
-  // Answers once the request does not wait any more, or after `wait_ms`. An earlier call for it is answered now.
-  void await(const locks::Request& request, std::uint32_t wait_ms, Done<wire::LockAnswer> done);
-  // A majority must have confirmed this leader since the renewal arrived. False: the lease has expired.
-  [[nodiscard]] bool renew(const locks::Lease& lease) { return leases_.renew(lease, leader_.monotonic_ms()); }
+  void open_lease(const wire::OpenLease& request, Done<wire::Lease> done) override;
+  void renew_lease(const wire::OfLease& request, Done<wire::Lease> done) override;
+  void close_lease(const wire::OfLease& request, Done<wire::Done> done) override;
+  void acquire_lock(const wire::AcquireLock& request, Done<wire::LockAnswer> done) override;
+  void release_lock(const wire::ReleaseLock& request, Done<wire::Done> done) override;
+  void revoke_lock(const wire::RevokeLock& request, Done<wire::Done> done) override;
 
   void applied(const locks::Record& record, const locks::Effect& effect);
   // The transaction has ended, and so have all of its branches.
@@ -52,18 +54,32 @@ class LockManager {
 
   [[nodiscard]] const locks::Locks& all() const { return leader_.machine.locks(); }
   [[nodiscard]] wire::LockAnswer answer_to(const locks::Request& request) const;
+  // Replicates the record, then calls `then` with its effect and `done`. Reports a failure to `done` directly.
+  template <class Answer, class Then>
+  void record(locks::Record record, Done<Answer> done, Then then);
+  void answer_acquire(const locks::Acquire& acquire, const locks::Effect& effect, std::uint32_t wait_ms,
+                      Done<wire::LockAnswer> done);
+  // Responds once the request stops waiting, or after `wait_ms`. Completes an earlier call for the same request.
+  void await(const locks::Request& request, std::uint32_t wait_ms, Done<wire::LockAnswer> done);
   void tell(locks::Request request);
   void look_at(const locks::Entry& entry);
   void release(const locks::Request& request);
 
+  const LockOptions options_;
   LeaderContext& leader_;
-  Transactions& transactions_;
+  TxnService& transactions_;
   locks::Leases leases_;
   std::map<locks::Request, Waiter> waiters_;
   std::set<std::pair<std::uint64_t, locks::Request>> due_;  // of the waiters
   std::map<locks::Request, std::uint64_t> revoked_at_ms_;   // when this leader first saw that
   std::set<locks::Request> releasing_;                      // their records are on their way
   std::size_t next_slot_ = 0;                               // each tick looks at some entries, from here on
+  // Leases and requests that are proposed but not yet applied. They count against the limits too.
+  struct {
+    std::size_t leases = 0;
+    std::size_t requests = 0;
+    std::map<locks::LeaseId, std::size_t> requests_of;
+  } proposed_;
   Counters counters_;
   RecentDeadlocks deadlocks_;
 };

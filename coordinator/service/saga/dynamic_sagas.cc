@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/base/strings.h"
-#include "coordinator/service/node_coordinator.h"
+#include "coordinator/service/saga/saga_service.h"
 #include "coordinator/service/saga/saga_view.h"
 #include "coordinator/state/saga/definition_parser.h"
 
@@ -20,10 +20,6 @@ SagaStands stands(const sagas::Saga& saga, std::optional<std::size_t> step) {
   if (step && *step < saga.steps().size() && saga.state_of(*step) == sagas::StepState::done)
     is.__set_output(saga.output_of(*step));
   return is;
-}
-
-Failure<Problem> invalid(std::string what) {
-  return Failure{Problem{Problem::Code::invalid, std::move(what), {}}};
 }
 
 // What is wrong with a step that is to be added; empty: nothing. Fills in who undoes it.
@@ -46,7 +42,8 @@ std::string wrong_with(sagas::Step& step, const sagas::Saga& saga) {
 
 }  // namespace
 
-void SagaDriver::add_step(sagas::AddStep added, std::uint32_t wait_ms, SagaStandsDone done) {
+void SagaService::add_step(sagas::AddStep added, std::uint32_t wait_ms, SagaStandsDone done) {
+  if (!is_running(added.saga)) return done(status_of_absent(added.saga, added.place));
   const sagas::Saga& saga = *leader_.machine.sagas().find(added.saga);
   const auto& steps = saga.definition().steps;
   Waiter waiter{.until = Waiter::Until::step_is_done,
@@ -55,29 +52,30 @@ void SagaDriver::add_step(sagas::AddStep added, std::uint32_t wait_ms, SagaStand
                 .done = std::move(done)};
   const sagas::SagaId id = added.saga;
   if (saga.definition().owner == 0)
-    return waiter.done(invalid(fmt::format("saga {} has all of its steps", to_string(id))));
+    return waiter.done(reject(Code::invalid, fmt::format("saga {} has all of its steps", to_string(id))));
   if (added.place > steps.size() ||
       (added.place < steps.size() && steps[added.place].name != added.step.name))
-    return waiter.done(
-        invalid(fmt::format("saga {} has {} steps, and none of them is {} at place {}", to_string(id),
-                            steps.size(), quoted(added.step.name), added.place)));
+    return waiter.done(reject(
+        Code::invalid, fmt::format("saga {} has {} steps, and none of them is {} at place {}", to_string(id),
+                                   steps.size(), quoted(added.step.name), added.place)));
   if (added.place == steps.size() && saga.is_open()) {
     if (std::string wrong = wrong_with(added.step, saga); !wrong.empty())
-      return waiter.done(invalid(std::move(wrong)));
+      return waiter.done(reject(Code::invalid, std::move(wrong)));
     if (transactions_.room_for_sagas().is_full(leader_.machine.sagas())) {
       leader_.count_refusal("sagas.bytes_max");
-      return waiter.done(Failure{Problem{Problem::Code::overloaded,
-                                         "sagas take all the room that there is for them (sagas.bytes_max)",
-                                         {}}});
+      return waiter.done(
+          reject(Code::overloaded, "sagas take all the room that there is for them (sagas.bytes_max)"));
     }
     leader_.propose(machine::Command(std::move(added)));
   } else if (added.place == steps.size() && saga.state() == sagas::State::running) {
-    return waiter.done(invalid(fmt::format("saga {} is complete, and takes no further step", to_string(id))));
+    return waiter.done(
+        reject(Code::invalid, fmt::format("saga {} is complete, and takes no further step", to_string(id))));
   }
   wait(id, std::move(waiter));
 }
 
-void SagaDriver::end(const sagas::SagaId& id, std::optional<std::string> undo, SagaStandsDone done) {
+void SagaService::end_saga(const sagas::SagaId& id, std::optional<std::string> undo, SagaStandsDone done) {
+  if (!is_running(id)) return done(status_of_absent(id));
   if (undo) {
     // Once its pivot may have begun, nothing is undone.
     if (!leader_.machine.sagas().find(id)->may_turn_back())
@@ -91,23 +89,24 @@ void SagaDriver::end(const sagas::SagaId& id, std::optional<std::string> undo, S
             .done = std::move(done)});
 }
 
-void SagaDriver::give_up(const sagas::SagaId& id, std::string why) {
+void SagaService::give_up(const sagas::SagaId& id, std::string why) {
   if (attempts_.has(id)) return attempts_.give_up(id, std::move(why));
   // It may not begin yet, or this leader has not come to it.
   leader_.propose(
       machine::Command(sagas::TurnBack{id, {.refused = {}, .text = std::move(why)}, leader_.term}));
 }
 
-void SagaDriver::await(const sagas::SagaId& id, std::uint32_t wait_ms, SagaStandsDone done) {
+void SagaService::await_saga(const sagas::SagaId& id, std::uint32_t wait_ms, SagaStandsDone done) {
+  if (!is_running(id)) return done(status_of_absent(id));
   wait(id, {.until_ms = leader_.monotonic_ms() + wait_ms, .done = std::move(done)});
 }
 
-void SagaDriver::wait(const sagas::SagaId& id, Waiter waiter) {
+void SagaService::wait(const sagas::SagaId& id, Waiter waiter) {
   waiters_[id].push_back(std::move(waiter));
   tell_waiters(id, *leader_.machine.sagas().find(id));
 }
 
-void SagaDriver::tell_waiters(const sagas::SagaId& id, const sagas::Saga& saga) {
+void SagaService::tell_waiters(const sagas::SagaId& id, const sagas::Saga& saga) {
   const auto at = waiters_.find(id);
   if (at == waiters_.end()) return;
   const auto is_over = [&](const Waiter& each) {
@@ -134,14 +133,14 @@ void SagaDriver::tell_waiters(const sagas::SagaId& id, const sagas::Saga& saga) 
         stands(saga, each.until == Waiter::Until::step_is_done ? std::optional(each.step) : std::nullopt));
 }
 
-void SagaDriver::end() {
+void SagaService::end() {
   for (const auto& [id, waiters] : std::exchange(waiters_, {})) {
     for (const Waiter& each : waiters)
-      each.done(Failure{Problem{Problem::Code::not_ready, "this node no longer leads: ask again", {}}});
+      each.done(reject(Code::not_ready, "this node no longer leads: ask again"));
   }
 }
 
-void SagaDriver::look_at_owner(const sagas::SagaId& id) {
+void SagaService::look_at_owner(const sagas::SagaId& id) {
   const sagas::Saga* const saga = leader_.machine.sagas().find(id);
   const auto& ended = leader_.machine.ended();
   const std::uint64_t owner = saga != nullptr            ? saga->definition().owner
@@ -159,7 +158,7 @@ void SagaDriver::look_at_owner(const sagas::SagaId& id) {
 }
 
 // A new leader gives each process its full time to come back.
-void SagaDriver::look_at_owners() {
+void SagaService::look_at_owners() {
   for (auto& [number, owner] : owners_) {
     if (leader_.delivery.has_owner(number)) owner.seen_ms = leader_.monotonic_ms();
     if (leader_.monotonic_ms() < owner.seen_ms + ownerless_ms_max) continue;
@@ -167,7 +166,7 @@ void SagaDriver::look_at_owners() {
   }
 }
 
-void SagaDriver::tick() {
+void SagaService::tick() {
   attempts_.pass(leader_.clock_ms());
   look_at_owners();
   std::vector<sagas::SagaId> late;
@@ -179,57 +178,34 @@ void SagaDriver::tick() {
   for (const sagas::SagaId& id : late) tell_waiters(id, *leader_.machine.sagas().find(id));
 }
 
-// --- what clients ask
-
-bool NodeCoordinator::answer_at_once(const sagas::SagaId& id, const SagaStandsDone& done,
-                                     std::optional<std::size_t> step) {
-  if (!leading_) {
-    done(Failure{not_leading()});
-    return true;
+Result<SagaStands, Problem> SagaService::status_of_absent(const sagas::SagaId& id,
+                                                          std::optional<std::size_t> step) {
+  for (const RecentSagas::Ended& ended : leader_.local.recent_sagas.all()) {
+    if (ended.id == id) return stands(ended.saga, step);
   }
-  if (machine().sagas().find(id) != nullptr) return false;
-  for (const RecentSagas::Ended& ended : recent_sagas_.all()) {
-    if (ended.id != id) continue;
-    done(stands(ended.saga, step));
-    return true;
-  }
-  const txn::Verdict verdict = leading_->transactions().look(id.xid).verdict;
+  const txn::Verdict verdict = transactions_.look(id.xid).verdict;
   const std::string saga = to_string(id);
-  if (verdict == txn::Verdict::committed || verdict == txn::Verdict::forgotten) {
-    done(Failure{
-        Problem{Problem::Code::unknown,
-                fmt::format("saga {} has ended, and how is not known here any more: `vow saga show {}` asks "
-                            "the history",
-                            saga, saga),
-                {}}});
-    return true;
-  }
+  if (verdict == txn::Verdict::committed || verdict == txn::Verdict::forgotten)
+    return reject(
+        Code::unknown,
+        fmt::format("saga {} has ended, and how is not known here any more: `vow saga show {}` asks "
+                    "the history",
+                    saga, saga));
   if (verdict != txn::Verdict::rolled_back && verdict != txn::Verdict::not_ours &&
-      verdict != txn::Verdict::nothing_to_commit) {
-    done(Failure{
-        Problem{Problem::Code::not_ready,
-                fmt::format("saga {} begins with a transaction that is not decided yet: ask again", saga),
-                {}}});
-    return true;
+      verdict != txn::Verdict::nothing_to_commit)
+    return reject(Code::not_ready,
+                  fmt::format("saga {} begins with a transaction that is not decided yet: ask again", saga));
+  return reject(Code::not_found,
+                fmt::format("saga {} never began, since its transaction was not committed", saga));
+}
+
+wire::Sagas SagaService::running(const wire::Sagas& among) const {
+  wire::Sagas found;
+  for (const std::string& each : among.xids) {
+    const auto xid = txn::parse_xid(each);
+    if (xid && leader_.machine.sagas().has_any_of(*xid)) found.xids.push_back(each);
   }
-  done(Failure{Problem{Problem::Code::not_found,
-                       fmt::format("saga {} never began, since its transaction was not committed", saga),
-                       {}}});
-  return true;
-}
-
-void NodeCoordinator::add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStandsDone done) {
-  if (!answer_at_once(step.saga, done, step.place))
-    leading_->sagas().add_step(std::move(step), wait_ms, std::move(done));
-}
-
-void NodeCoordinator::end_saga(const sagas::SagaId& saga, std::optional<std::string> undo,
-                               SagaStandsDone done) {
-  if (!answer_at_once(saga, done)) leading_->sagas().end(saga, std::move(undo), std::move(done));
-}
-
-void NodeCoordinator::await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStandsDone done) {
-  if (!answer_at_once(saga, done)) leading_->sagas().await(saga, wait_ms, std::move(done));
+  return found;
 }
 
 }  // namespace vow::services

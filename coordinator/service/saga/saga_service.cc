@@ -11,14 +11,14 @@ constexpr std::size_t resumed_at_once = 200;
 
 }  // namespace
 
-SagaDriver::SagaDriver(LeaderContext& leader, Transactions& transactions, HttpStepOptions http, Random random)
+SagaService::SagaService(LeaderContext& leader, TxnService& transactions, HttpStepOptions http, Random random)
     : leader_(leader),
       transactions_(transactions),
       attempts_(leader.machine.sagas(), leader.term, random),
-      session_executor_(leader, attempts_, std::bind_front(&SagaDriver::answered, this)),
-      http_executor_(leader, http, std::bind_front(&SagaDriver::answered, this)) {}
+      session_executor_(leader, attempts_, std::bind_front(&SagaService::answered, this)),
+      http_executor_(leader, http, std::bind_front(&SagaService::answered, this)) {}
 
-void SagaDriver::resume_some() {
+void SagaService::resume_some() {
   const sagas::Sagas& all = leader_.machine.sagas();
   for (std::size_t n = 0; n < resumed_at_once && is_resuming(); ++n, ++resume_slot_) {
     const auto* const running = all.at(resume_slot_);
@@ -28,13 +28,13 @@ void SagaDriver::resume_some() {
   }
 }
 
-bool SagaDriver::may_begin(const sagas::SagaId& saga) {
+bool SagaService::may_begin(const sagas::SagaId& saga) {
   if (attempts_.has(saga) || transactions_.look(saga.xid).unfinished == 0) return true;
   early_.insert(saga);
   return false;
 }
 
-void SagaDriver::committed(const txn::Xid& xid) {
+void SagaService::committed(const txn::Xid& xid) {
   for (auto at = early_.lower_bound({xid, 0}); at != early_.end() && at->xid == xid; at = early_.erase(at))
     attempts_.take_up(*at, leader_.clock_ms());
   if (const auto done = by_transaction_.extract(xid)) {
@@ -42,17 +42,17 @@ void SagaDriver::committed(const txn::Xid& xid) {
   }
 }
 
-void SagaDriver::await_databases(const sagas::Attempt& attempt) {
+void SagaService::await_databases(const sagas::Attempt& attempt) {
   if (transactions_.look(*attempt.awaits).unfinished == 0) return confirmed(attempt);
   by_transaction_[*attempt.awaits].push_back(attempt);
 }
 
-void SagaDriver::confirmed(const sagas::Attempt& attempt) {
+void SagaService::confirmed(const sagas::Attempt& attempt) {
   const sagas::Saga* const saga = leader_.machine.sagas().find(attempt.saga);
   if (saga != nullptr) answered(attempt, {sagas::Answer::Kind::done, saga->output_of(attempt.task.step)});
 }
 
-void SagaDriver::applied(const sagas::Record& record) {
+void SagaService::applied(const sagas::Record& record) {
   const sagas::SagaId id = std::visit([](const auto& each) { return each.saga; }, record);
   const sagas::Saga* saga = leader_.machine.sagas().find(id);
   const auto& ended = leader_.machine.ended();
@@ -76,12 +76,12 @@ void SagaDriver::applied(const sagas::Record& record) {
   }
 }
 
-bool SagaDriver::call_back(const sagas::Attempt& attempt) {
+bool SagaService::call_back(const sagas::Attempt& attempt) {
   // The saga may have ended, so its definition cannot tell the route.
   return http_executor_.cancel(attempt) || session_executor_.cancel(attempt);
 }
 
-void SagaDriver::answered(const sagas::Attempt& attempt, sagas::Answer answer) {
+void SagaService::answered(const sagas::Attempt& attempt, sagas::Answer answer) {
   const std::uint64_t now_ms = leader_.clock_ms();
   wire::AttemptShown shown;
   shown.came_to = name(answer.kind);
@@ -98,7 +98,7 @@ void SagaDriver::answered(const sagas::Attempt& attempt, sagas::Answer answer) {
   leader_.history.attempted(attempt.saga, definition.name, shown);
 }
 
-void SagaDriver::propose(sagas::Record record) {
+void SagaService::propose(sagas::Record record) {
   std::visit(
       [&](auto& each) {
         // The others are part of a decision.
@@ -108,7 +108,7 @@ void SagaDriver::propose(sagas::Record record) {
       record);
 }
 
-void SagaDriver::carry_out() {
+void SagaService::carry_out() {
   auto [attempts, records] = attempts_.take_output();
   for (sagas::Record& each : records) propose(std::move(each));
   // The saga may have gone on since they were planned.
@@ -120,14 +120,14 @@ void SagaDriver::carry_out() {
   }
 }
 
-void SagaDriver::send(const sagas::Attempt& attempt) {
+void SagaService::send(const sagas::Attempt& attempt) {
   if (attempt.awaits) return await_databases(attempt);
   const sagas::Saga& saga = *leader_.machine.sagas().find(attempt.saga);
   const sagas::Step& step = saga.definition().steps[attempt.task.step];
   executor_for(step).start(attempt, step);
 }
 
-StepExecutor& SagaDriver::executor_for(const sagas::Step& step) {
+StepExecutor& SagaService::executor_for(const sagas::Step& step) {
   if (sagas::is_by_http(step.call)) return http_executor_;
   return session_executor_;
 }

@@ -21,14 +21,19 @@
 
 namespace vow::services {
 
-class SagaDriver {
+class SagaService final : public SagaApi {
  public:
   // How long a program's process may be without a session until its sagas turn back.
   static constexpr std::uint64_t ownerless_ms_max = 10'000;
   // `leader` and `transactions` must outlive this object.
-  SagaDriver(LeaderContext& leader, Transactions& transactions, HttpStepOptions http, Random random);
-  SagaDriver(const SagaDriver&) = delete;
-  SagaDriver& operator=(const SagaDriver&) = delete;
+  SagaService(LeaderContext& leader, TxnService& transactions, HttpStepOptions http, Random random);
+  SagaService(const SagaService&) = delete;
+  SagaService& operator=(const SagaService&) = delete;
+
+  wire::Sagas running(const wire::Sagas& among) const override;
+  void add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStandsDone done) override;
+  void end_saga(const sagas::SagaId& saga, std::optional<std::string> undo, SagaStandsDone done) override;
+  void await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStandsDone done) override;
 
   // To be called for each record about a saga, whatever it has changed.
   void applied(const sagas::Record& record);
@@ -43,16 +48,14 @@ class SagaDriver {
   void carry_out();
   [[nodiscard]] bool has_output() const { return attempts_.has_output(); }
 
-  // --- sagas whose steps a program adds as it goes (coordinator.h). All of these run.
-  void add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStandsDone done);
-  void end(const sagas::SagaId& saga, std::optional<std::string> undo, SagaStandsDone done);
-  void await(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStandsDone done);
   // The node no longer leads: tells everyone who waits.
   void end();
 
   [[nodiscard]] bool retry(const sagas::SagaId& saga) { return attempts_.retry(saga, leader_.clock_ms()); }
 
   [[nodiscard]] const sagas::Attempts& attempts() const { return attempts_; }
+  [[nodiscard]] const LeaderContext& context() const { return leader_; }
+  [[nodiscard]] const TxnService& transactions() const { return transactions_; }
 
  private:
   // Its steps may need what its transaction has written, and databases show that only once they have committed it.
@@ -75,6 +78,12 @@ class SagaDriver {
     std::uint64_t until_ms = 0;
     SagaStandsDone done;
   };
+  [[nodiscard]] bool is_running(const sagas::SagaId& saga) const {
+    return leader_.machine.sagas().find(saga) != nullptr;
+  }
+  // Returns the response for a saga that has ended or has not begun. `step` selects the output to include.
+  [[nodiscard]] Result<SagaStands, Problem> status_of_absent(const sagas::SagaId& saga,
+                                                             std::optional<std::size_t> step = {});
   // It is to turn back, if it still may.
   void give_up(const sagas::SagaId& saga, std::string why);
   void wait(const sagas::SagaId& saga, Waiter waiter);
@@ -84,7 +93,7 @@ class SagaDriver {
   void look_at_owners();
 
   LeaderContext& leader_;
-  Transactions& transactions_;
+  TxnService& transactions_;
   sagas::Attempts attempts_;
   SessionStepExecutor session_executor_;
   HttpStepExecutor http_executor_;

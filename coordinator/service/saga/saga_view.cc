@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/base/units.h"
-#include "coordinator/service/node_coordinator.h"
 
 namespace vow::services {
 namespace {
@@ -32,7 +31,7 @@ std::string state_of(const sagas::Saga& saga, std::size_t step) {
 
 // Says of a step how far the leader is with it. Returns what the saga waits for there.
 std::string add_progress(wire::StepShown& shown, const sagas::SagaId& id, const sagas::Step& step,
-                         const Progress& progress, const Leader& leading) {
+                         const Progress& progress, const LeaderContext& leading) {
   const bool undoes = progress.task.compensates;
   shown.attempts = number(std::uint64_t{progress.attempts});
   shown.last_error = progress.last_error;
@@ -48,7 +47,7 @@ std::string add_progress(wire::StepShown& shown, const sagas::SagaId& id, const 
   }
   shown.state = undoes ? "undoing" : "at_work";
   shown.attempted_ms = number(progress.begun_ms);
-  const auto delivery = leading.delivery().progress_of(
+  const auto delivery = leading.delivery.progress_of(
       id.xid, step_key({.saga = id, .task = progress.task, .nth = progress.attempts}));
   const std::string& call = undoes ? *step.compensate : step.call;
   if (!delivery) return what;
@@ -56,7 +55,7 @@ std::string add_progress(wire::StepShown& shown, const sagas::SagaId& id, const 
     shown.state = "due";
     return fmt::format("{}: no process that does {} is connected", what, call);
   }
-  shown.at = leading.delivery().process_of(delivery->session);
+  shown.at = leading.delivery.process_of(delivery->session);
   return fmt::format("{} by {}", what, shown.at);
 }
 
@@ -79,7 +78,7 @@ std::string reason_of(const sagas::Saga& saga) {
          saga.reason()->text;
 }
 
-SagaShown shown(const sagas::SagaId& id, const sagas::Saga& saga, const Leader* leading) {
+SagaShown shown(const sagas::SagaId& id, const sagas::Saga& saga, const SagaService* leading) {
   SagaShown shown;
   shown.saga = to_string(id);
   shown.name = saga.definition().name;
@@ -100,9 +99,9 @@ SagaShown shown(const sagas::SagaId& id, const sagas::Saga& saga, const Leader* 
   }
   for (const sagas::Act& each : saga.acts()) shown.acts.push_back(act_shown(each, saga));
   if (saga.has_ended() || leading == nullptr) return shown;
-  for (const Progress& each : leading->sagas().attempts().progress_of(id)) {
+  for (const Progress& each : leading->attempts().progress_of(id)) {
     std::string waits = add_progress(shown.steps[each.task.step], id, saga.definition().steps[each.task.step],
-                                     each, *leading);
+                                     each, leading->context());
     if (const auto transaction = saga.transaction_of(each.task))
       waits = fmt::format("all databases of the transaction that is step {}: see `vow tx show {}`",
                           saga.definition().steps[each.task.step].name, to_string(*transaction));
@@ -121,31 +120,6 @@ SagaShown shown(const RecentSagas::Ended& ended) {
   SagaShown one = shown(ended.id, ended.saga, nullptr);
   one.ended_ms = number(ended.at_ms);
   return one;
-}
-
-std::vector<SagaShown> NodeCoordinator::sagas(const SagaFilter& filter) const {
-  std::vector<SagaShown> all;
-  const auto is_wanted = [&](const sagas::Saga& saga) {
-    return all.size() < filter.limit && (filter.state.empty() || filter.state == name(saga.state())) &&
-           (filter.name.empty() || filter.name == saga.definition().name);
-  };
-  machine().sagas().for_each_after(filter.after, [&](const sagas::Sagas::Running& one) {
-    if (is_wanted(one.saga)) all.push_back(shown(one.id, one.saga, leading_.get()));
-    return all.size() < filter.limit;
-  });
-  if (filter.unfinished) return all;
-  for (const auto& ended : recent_sagas_.all()) {
-    if (is_wanted(ended.saga)) all.push_back(shown(ended));
-  }
-  return all;
-}
-
-std::optional<SagaShown> NodeCoordinator::show(const sagas::SagaId& id) const {
-  if (const sagas::Saga* const saga = machine().sagas().find(id)) return shown(id, *saga, leading_.get());
-  for (const auto& ended : recent_sagas_.all()) {
-    if (ended.id == id) return shown(ended);
-  }
-  return std::nullopt;
 }
 
 }  // namespace vow::services

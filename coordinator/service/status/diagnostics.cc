@@ -41,13 +41,13 @@ std::string counted(std::int64_t count, std::string_view one, std::string_view s
 std::string lasting(std::int64_t ms) { return about(static_cast<std::uint64_t>(ms)); }
 
 // People know a node by its address.
-std::string node_named(const NodeCoordinator& in, NodeId node) {
+std::string node_named(const StatusService& in, NodeId node) {
   const auto known = in.machine().members().find(node);
   return known == in.machine().members().end() || known->second.http.empty() ? to_string(node)
                                                                              : known->second.http;
 }
 
-void find_in_checks(const NodeCoordinator& in, Findings& all) {
+void find_in_checks(const StatusService& in, Findings& all) {
   for (const Check& check : in.checks()) {
     if (check.ok || check.name == "room") continue;
     if (check.name == "leader") {
@@ -63,7 +63,7 @@ void find_in_checks(const NodeCoordinator& in, Findings& all) {
   }
 }
 
-void find_in_members(const NodeCoordinator& in, const Trends& trends, Findings& all) {
+void find_in_members(const StatusService& in, const Trends& trends, Findings& all) {
   const raft::Status status = in.node().raft().status();
   for (const raft::FollowerStatus& each : status.followers) {
     const std::string name = node_named(in, each.node);
@@ -148,7 +148,7 @@ void find_in_resources(std::vector<ResourceShown> resources, Findings& all) {
   }
 }
 
-void find_in_sagas(const NodeCoordinator& in, Findings& all) {
+void find_in_sagas(const StatusService& in, Findings& all) {
   struct Group {
     sagas::SagaId oldest;
     sagas::Attempts::Progress progress;
@@ -201,9 +201,9 @@ void find_in_waits(const Trends& trends, Findings& all) {
   }
 }
 
-void find_in_transactions(const NodeCoordinator& in, const Trends& trends, Findings& all) {
+void find_in_transactions(const StatusService& in, const Trends& trends, Findings& all) {
   for (const TransactionShown& oldest :
-       in.list({.state = "open", .resource = {}, .limit = 1, .unfinished = true})) {
+       in.list_transactions({.state = "open", .resource = {}, .limit = 1, .unfinished = true})) {
     const std::int64_t age_ms = number(in.leading()->clock_ms()) - oldest.begun_ms;
     if (age_ms < long_open_after_ms) continue;
     note(all, "stays_open", Severity::warning,
@@ -228,16 +228,16 @@ void find_in_transactions(const NodeCoordinator& in, const Trends& trends, Findi
 
 }  // namespace
 
-std::vector<wire::Finding> findings_of(const NodeCoordinator& coordinator, const Trends& trends) {
+std::vector<wire::Finding> findings_of(const StatusService& status, const Trends& trends) {
   Findings all;
-  find_in_checks(coordinator, all);
-  if (const Leader* const leader = coordinator.leading()) {
-    find_in_members(coordinator, trends, all);
+  find_in_checks(status, all);
+  if (const Leader* const leader = status.leading()) {
+    find_in_members(status, trends, all);
     find_in_limits(*leader, all);
-    find_in_resources(coordinator.resources(), all);
-    find_in_sagas(coordinator, all);
+    find_in_resources(status.list_resources(), all);
+    find_in_sagas(status, all);
     find_in_waits(trends, all);
-    find_in_transactions(coordinator, trends, all);
+    find_in_transactions(status, trends, all);
   }
   std::stable_partition(all.begin(), all.end(), [](const wire::Finding& each) { return each.critical; });
   return all;

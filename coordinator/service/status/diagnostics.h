@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "coordinator/service/node_coordinator.h"
+#include "coordinator/service/status/status_service.h"
 
 namespace vow::services {
 
@@ -20,7 +20,6 @@ struct Trends {
 inline constexpr std::size_t findings_max = 20;
 
 // The critical ones first. If there are more than findings_max, some may be left out.
-[[nodiscard]] std::vector<wire::Finding> findings_of(const NodeCoordinator& coordinator,
-                                                     const Trends& trends);
+[[nodiscard]] std::vector<wire::Finding> findings_of(const StatusService& status, const Trends& trends);
 
 }  // namespace vow::services

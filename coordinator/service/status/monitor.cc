@@ -15,7 +15,7 @@ void Monitor::applied(const machine::Command& command) {
 
 void Monitor::tick(txn::Moment now) {
   last_hour_.pass(now.wall_ms);
-  if (const Leader* const leader = coordinator_.leading()) sample(*leader, now);
+  if (const Leader* const leader = service_.leading()) sample(*leader, now);
   if (waiters_.empty()) return;
   refresh(now);
   for (Waiter& each : std::exchange(waiters_, {})) {
@@ -37,23 +37,22 @@ void Monitor::sample(const Leader& leader, txn::Moment now) {
   of_term_.hot_rows.sample(leader.deadlocks().waits(now.monotonic_ms));
   // Nobody lags in the first seconds of a term.
   of_term_.committed.resize(Trends::lag_ms / HotRows::sample_every_ms);
-  of_term_.committed.push_front(coordinator_.node().raft().commit());
+  of_term_.committed.push_front(service_.node().raft().commit());
 }
 
 void Monitor::await(const wire::AwaitStatus& request, txn::Moment now, Done<wire::Status> done) {
   refresh(now);
   if (request.after != status_.version || request.wait_ms == 0) return done(status_);
   if (waiters_.size() >= waiters_max)
-    return done(Failure{
-        Problem{Problem::Code::overloaded, "too many wait for this node's status: ask without wait_ms", {}}});
+    return done(reject(Code::overloaded, "too many wait for this node's status: ask without wait_ms"));
   waiters_.push_back(
       {request.after, now.monotonic_ms + static_cast<std::uint64_t>(request.wait_ms), std::move(done)});
 }
 
 void Monitor::refresh(txn::Moment now) {
-  const Leader* const leader = coordinator_.leading();
+  const Leader* const leader = service_.leading();
   const std::uint64_t clock_ms = leader != nullptr ? leader->clock_ms() : now.wall_ms;
-  const NodeId leads = coordinator_.node().raft().leadership().leader;
+  const NodeId leads = service_.node().raft().leadership().leader;
   const bool is_valid = std::exchange(leader_, leads) == leads && status_.leading == (leader != nullptr) &&
                         now.monotonic_ms < valid_until_ms_;
   if (!is_valid) status_ = wire::Status();
@@ -61,9 +60,9 @@ void Monitor::refresh(txn::Moment now) {
   if (is_valid) return;
 
   valid_until_ms_ = now.monotonic_ms + 1'000;
-  status_.node = to_string(coordinator_.node().self());
+  status_.node = to_string(service_.node().self());
   status_.leading = leader != nullptr;
-  status_.sagas = number(coordinator_.machine().sagas().size());
+  status_.sagas = number(service_.machine().sagas().size());
   Trends trends;
   if (leader != nullptr) {
     sample(*leader, now);
@@ -76,7 +75,7 @@ void Monitor::refresh(txn::Moment now) {
         .hot_rows = status_.hot_rows,
         .samples = last_hour_.between(clock_ms - std::min(clock_ms, Trends::samples_ms), clock_ms).samples};
   }
-  status_.findings = findings_of(coordinator_, trends);
+  status_.findings = findings_of(service_, trends);
   status_.has_more = status_.findings.size() > findings_max;
   if (status_.has_more) status_.findings.resize(findings_max);
   status_.version = version();
@@ -100,11 +99,12 @@ std::string Monitor::version() const {
   const bool is_quiet =
       status_.findings.empty() && status_.hot_rows.empty() && status_.transactions + status_.sagas == 0;
   std::string all = fmt::format("{} {} {} {}", status_.node, leader_.value(),
-                                coordinator_.node().applied().index.value(), is_quiet ? 0 : valid_until_ms_);
-  if (const Leader* const leader = coordinator_.leading()) {
-    const Transactions::Counters& counters = leader->transactions().counters();
-    all += fmt::format(" {} {} {} {} {}", counters.rolled_back, counters.only_read, leader->sessions_opened(),
-                       leader->delivery().session_count(), leader->deadlocks().found());
+                                service_.node().applied().index.value(), is_quiet ? 0 : valid_until_ms_);
+  if (const Leader* const leader = service_.leading()) {
+    const TxnService::Counters& counters = leader->transactions().counters();
+    all += fmt::format(" {} {} {} {} {}", counters.rolled_back, counters.only_read,
+                       leader->context().sessions_opened(), leader->delivery().session_count(),
+                       leader->deadlocks().found());
   }
   return fmt::format("{:x}", std::hash<std::string>{}(all));
 }

@@ -6,17 +6,19 @@
 #include <deque>
 #include <vector>
 
-#include "coordinator/service/node_coordinator.h"
+#include "coordinator/service/leader/leader.h"
 #include "coordinator/service/status/contention.h"
 #include "coordinator/service/status/time_series.h"
 
 namespace vow::services {
 
+class StatusService;
+
 class Monitor {
  public:
   static constexpr std::size_t waiters_max = 1'000;
 
-  explicit Monitor(const NodeCoordinator& of) : coordinator_(of) {}
+  explicit Monitor(const StatusService& of) : service_(of) {}
 
   void applied(const machine::Command& command);
   void tick(txn::Moment now);
@@ -43,7 +45,7 @@ class Monitor {
     Done<wire::Status> done;
   };
 
-  const NodeCoordinator& coordinator_;
+  const StatusService& service_;
   LastHour last_hour_;
   OfTerm of_term_;
   wire::Status status_;

@@ -16,7 +16,7 @@ constexpr std::size_t advances_max = 4;
 
 }  // namespace
 
-std::vector<txn::Xid> Transactions::carry_out() {
+std::vector<txn::Xid> TxnService::carry_out() {
   txn::OpenTransactions::Output output = table_.take_output();
   for (txn::Decide& decide : output.propose) propose(std::move(decide));
   for (txn::Instruction& instruction : output.instruct) {
@@ -30,7 +30,7 @@ std::vector<txn::Xid> Transactions::carry_out() {
   return std::move(output.finished);
 }
 
-void Transactions::propose(txn::Decide decide) {
+void TxnService::propose(txn::Decide decide) {
   const auto told = told_.extract(decide.xid);
   if (told.empty()) return leader_.propose(Payload(machine::encode(decide)));
   machine::Decide with{std::move(decide), std::move(told.mapped().name), {}};
@@ -41,11 +41,11 @@ void Transactions::propose(txn::Decide decide) {
   leader_.propose(machine::Command(std::move(with)));
 }
 
-void Transactions::confirmed(const Delivery::Confirmed& confirmed) {
+void TxnService::confirmed(const Delivery::Confirmed& confirmed) {
   table_.confirm(confirmed.xid, confirmed.preparation, confirmed.action);
 }
 
-void Transactions::settle(txn::Settled settled) {
+void TxnService::settle(txn::Settled settled) {
   waiters_.settled(settled);
   if (settled.answer.verdict == txn::Verdict::committed)
     ++(settled.finished ? counters_.finished : counters_.committed);
@@ -69,7 +69,7 @@ void Transactions::settle(txn::Settled settled) {
   recent_.add(std::move(ended));
 }
 
-void Transactions::tick() {
+void TxnService::tick() {
   table_.tick(leader_.clock_ms());
   room_.look_round(leader_.machine.sagas());
   table_.look_round(leader_.clock_ms(), [this](const txn::OpenBranch& branch) {
@@ -83,7 +83,7 @@ void Transactions::tick() {
   advance();
 }
 
-void Transactions::record_finished() {
+void TxnService::record_finished() {
   const std::vector<txn::Xid> finished = std::exchange(finished_, {});
   for (auto from = finished.begin(); from != finished.end();) {
     const auto left = static_cast<std::size_t>(finished.end() - from);
@@ -93,7 +93,7 @@ void Transactions::record_finished() {
   }
 }
 
-void Transactions::advance() {
+void TxnService::advance() {
   const txn::Decisions& decisions = leader_.machine.decisions();
   // The last ones are still on their way, perhaps because the disk hangs: more would only pile up.
   if (decisions.time_ms() < advanced_to_ms_) return;
@@ -109,13 +109,13 @@ void Transactions::advance() {
   }
 }
 
-void Transactions::resume(const txn::Xid& xid) {
+void TxnService::resume(const txn::Xid& xid) {
   if (!is_resuming() || xid.decided_in() == leader_.term || VOW_INJECTED_BUG(done_before_taken_up)) return;
   if (const txn::Decision* decision = leader_.machine.decisions().find(xid)) table_.resume(*decision);
 }
 
 // Decisions of this term are in the table already, or were and are finished.
-void Transactions::resume_some() {
+void TxnService::resume_some() {
   const txn::Decisions& decisions = leader_.machine.decisions();
   for (std::size_t n = 0; n < options_.resume_at_once && is_resuming(); ++n, ++resume_slot_) {
     const txn::Decision* decision = decisions.at(resume_slot_);
@@ -126,23 +126,23 @@ void Transactions::resume_some() {
   }
 }
 
-void Transactions::decided(const txn::Decide& decide) {
+void TxnService::decided(const txn::Decide& decide) {
   if (decide.xid.decided_in() != leader_.term) return;
   const std::uint64_t now_ms = leader_.clock_ms();
   decision_times_.took(now_ms - std::min(decide.stamp_ms, now_ms));
   table_.decided(decide.xid);
 }
 
-void Transactions::refused(const txn::Xid& xid) {
+void TxnService::refused(const txn::Xid& xid) {
   if (xid.decided_in() == leader_.term) table_.refused(xid);
 }
 
-void Transactions::forced(const txn::Force& force) {
+void TxnService::forced(const txn::Force& force) {
   table_.force(force.xid, force.branch);
   leader_.delivery.forget(force.xid, force.branch);
 }
 
-void Transactions::end() {
+void TxnService::end() {
   waiters_.end([this](const txn::Xid& xid) {
     const txn::Answer answer = look(xid);
     const bool is_final =

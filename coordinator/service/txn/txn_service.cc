@@ -10,13 +10,24 @@ namespace {
 
 constexpr txn::Answer backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
 
+// Wraps the response to the commit of a transaction that has locks. A read-only transaction writes no record, which
+// would prove that this node is still the leader. A newer leader may have granted the locks to another client while
+// the transaction was reading.
+AnswerDone confirm_leadership(node::Node& node, AnswerDone done) {
+  return [&node, done = std::move(done)](const txn::Answer& answer) {
+    if (answer.verdict != txn::Verdict::nothing_to_commit) return done(answer);
+    node.read([done, answer](std::optional<raft::Refusal> refused) {
+      done(refused ? txn::Answer{txn::Verdict::unknown} : answer);
+    });
+  };
+}
+
 }  // namespace
 
-Transactions::Transactions(const TransactionsOptions& options, LeaderContext& leader,
-                           RecentTransactions& recent)
+TxnService::TxnService(const TransactionsOptions& options, LeaderContext& leader)
     : options_(options),
       leader_(leader),
-      recent_(recent),
+      recent_(leader.local.recent_transactions),
       table_(options.open, leader.term, leader.machine.decisions()),
       room_(options.saga_bytes_max),
       own_session_(leader.next_session()) {
@@ -24,26 +35,24 @@ Transactions::Transactions(const TransactionsOptions& options, LeaderContext& le
   session_opened(own_session_);
 }
 
-void Transactions::session_opened(txn::SessionNumber session) {
+void TxnService::session_opened(txn::SessionNumber session) {
   table_.sessions_opened(txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())));
 }
 
-Result<Begun, Problem> Transactions::begin(std::uint32_t timeout_s) {
+Result<Begun, Problem> TxnService::begin(std::uint32_t timeout_s) {
+  if (leader_.local.draining) return Failure{leader_.local.not_leading()};
   if (timeout_s == 0) timeout_s = options_.timeout_s_default;
   if (timeout_s > options_.open.timeout_s_max) {
-    return Failure{
-        Problem{Problem::Code::invalid,
-                fmt::format("a transaction may take at most {} s (transactions.timeout_max), not {} s",
-                            options_.open.timeout_s_max, timeout_s),
-                {}}};
+    return reject(Code::invalid,
+                  fmt::format("a transaction may take at most {} s (transactions.timeout_max), not {} s",
+                              options_.open.timeout_s_max, timeout_s));
   }
   // Callers share these sessions. What one of them does to its session reaches those who begin in the same
   // second.
   const std::uint64_t second = leader_.clock_ms() / 1'000;
   if (own_sequence_ == txn::Xid::sequence_max || std::exchange(own_second_, second) != second) {
     if (!leader_.has_session_number_left())
-      return Failure{Problem{
-          Problem::Code::overloaded, "this term has no transaction number left; try again later", {}}};
+      return reject(Code::overloaded, "this term has no transaction number left; try again later");
     own_session_ = leader_.next_session();
     session_opened(own_session_);
     own_sequence_ = 0;
@@ -59,11 +68,11 @@ Result<Begun, Problem> Transactions::begin(std::uint32_t timeout_s) {
   return Begun{xid};
 }
 
-bool Transactions::is_overloaded(const txn::Xid& xid, const std::string& resource) const {
+bool TxnService::is_overloaded(const txn::Xid& xid, const std::string& resource) const {
   return leader_.delivery.is_overloaded(resource) && is_open_or_new(xid);
 }
 
-bool Transactions::is_open_or_new(const txn::Xid& xid) const {
+bool TxnService::is_open_or_new(const txn::Xid& xid) const {
   // Only a transaction that may still grow is refused. One that has ended or is of another term is told so.
   if (xid.decided_in() != leader_.term) return false;
   const txn::Transaction* transaction = table_.find(xid);
@@ -71,18 +80,18 @@ bool Transactions::is_open_or_new(const txn::Xid& xid) const {
                                 : transaction->state == txn::State::open;
 }
 
-txn::Answer Transactions::counted(const txn::Answer& answer) {
+txn::Answer TxnService::counted(const txn::Answer& answer) {
   if (answer.verdict == txn::Verdict::overloaded) leader_.count_refusal(txn::setting_of(answer.reason));
   return answer;
 }
 
-txn::Answer Transactions::enlist(const txn::Enlistment& enlistment) {
+txn::Answer TxnService::enlist(const txn::Enlistment& enlistment) {
   if (enlistment.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::name_of_a_step};
   if (is_overloaded(enlistment.xid, enlistment.resource)) return counted(backlog_full);
   return counted(table_.enlist(enlistment, leader_.clock_ms()));
 }
 
-txn::Answer Transactions::vote(const txn::Vote& vote) {
+txn::Answer TxnService::vote(const txn::Vote& vote) {
   ++counters_.votes;
   if (vote.preparation.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::name_of_a_step};
   if (vote.ballot == txn::Ballot::prepared && is_overloaded(vote.xid, vote.resource))
@@ -90,8 +99,10 @@ txn::Answer Transactions::vote(const txn::Vote& vote) {
   return counted(table_.vote(vote, leader_.clock_ms()));
 }
 
-void Transactions::commit(Commit commit, AnswerDone done) {
+void TxnService::commit(Commit commit, AnswerDone done) {
   const txn::Xid xid = commit.xid;
+  if (!leader_.machine.locks().requests_of(xid).empty())
+    done = confirm_leadership(leader_.node, std::move(done));
   resume(xid);
   const bool begins_sagas = !commit.sagas.empty();
   if (begins_sagas && is_open_or_new(xid) && room_.refuses(commit.sagas, xid, leader_.machine.sagas()))
@@ -111,7 +122,7 @@ void Transactions::commit(Commit commit, AnswerDone done) {
   waiters_.add(xid, waits ? Waiters::Until::committed : Waiters::Until::decided, patience, std::move(done));
 }
 
-void Transactions::rollback(Rollback rollback, AnswerDone done) {
+void TxnService::rollback(Rollback rollback, AnswerDone done) {
   const txn::Xid xid = rollback.xid;
   resume(xid);
   const bool may_be_told = !(rollback.name.empty() && rollback.why.empty()) && is_open_or_new(xid);
@@ -125,15 +136,15 @@ void Transactions::rollback(Rollback rollback, AnswerDone done) {
 }
 
 // If the request has not changed what is in the table, nobody would come to take this.
-void Transactions::keep_told(const txn::Xid& xid, Told told) {
+void TxnService::keep_told(const txn::Xid& xid, Told told) {
   const txn::Transaction* const transaction = table_.find(xid);
   if (transaction != nullptr && transaction->state != txn::State::open &&
       transaction->state != txn::State::committing)
     told_.try_emplace(xid, std::move(told));
 }
 
-txn::Answer Transactions::outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of,
-                                  txn::Asker asker) {
+txn::Answer TxnService::outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of,
+                                txn::Asker asker) {
   resume(xid);
   const txn::Answer answer = counted(table_.outcome(xid, of, asker, leader_.clock_ms()));
   if (answer.verdict != txn::Verdict::forgotten || !of) return answer;
@@ -144,19 +155,17 @@ txn::Answer Transactions::outcome(const txn::Xid& xid, const std::optional<txn::
                      : txn::Answer{txn::Verdict::rolled_back, txn::Reason::another_preparation};
 }
 
-txn::Answer Transactions::look(const txn::Xid& xid) {
+txn::Answer TxnService::look(const txn::Xid& xid) {
   resume(xid);
   return table_.outcome(xid, std::nullopt, txn::Asker::watcher, leader_.clock_ms());
 }
 
-bool Transactions::is_open(const txn::Xid& xid) {
+bool TxnService::is_open(const txn::Xid& xid) {
   return look(xid).verdict == txn::Verdict::open && xid.timeout_s <= options_.open.timeout_s_max &&
          !table_.untimely(xid, leader_.clock_ms());
 }
 
-bool Transactions::retry(const txn::Xid& xid) { return leader_.delivery.retry(xid, leader_.monotonic_ms()); }
-
-std::vector<Limit> Transactions::limits() const {
+std::vector<Limit> TxnService::limits() const {
   return {
       {"transactions.decisions_max", leader_.machine.decisions().size(), options_.open.decisions_max},
       {"transactions.open_max", table_.undecided(), options_.open.open_max},

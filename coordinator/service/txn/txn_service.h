@@ -10,8 +10,8 @@
 #include "coordinator/service/context/leader_context.h"
 #include "coordinator/service/txn/decision_latency.h"
 #include "coordinator/service/txn/outcome_waiters.h"
+#include "coordinator/service/types/interfaces.h"
 #include "coordinator/service/types/limits.h"
-#include "coordinator/service/types/recent_transactions.h"
 #include "coordinator/state/saga/quota.h"
 #include "coordinator/state/txn/open_transactions.h"
 
@@ -32,24 +32,23 @@ struct TransactionsOptions {
   std::size_t saga_bytes_max = 1u << 30;
 };
 
-class Transactions {
+class TxnService final : public TxnApi {
  public:
-  // `leader` and `recent` must outlive this object.
-  Transactions(const TransactionsOptions& options, LeaderContext& leader, RecentTransactions& recent);
+  // `leader` must outlive this object.
+  TxnService(const TransactionsOptions& options, LeaderContext& leader);
 
-  // --- what clients ask (coordinator.h)
-  [[nodiscard]] Result<Begun, Problem> begin(std::uint32_t timeout_s);
-  [[nodiscard]] txn::Answer enlist(const txn::Enlistment& enlistment);
-  [[nodiscard]] txn::Answer vote(const txn::Vote& vote);
-  void commit(Commit commit, AnswerDone done);
-  void rollback(Rollback rollback, AnswerDone done);
-  [[nodiscard]] txn::Answer outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of,
-                                    txn::Asker asker);
+  Result<Begun, Problem> begin(std::uint32_t timeout_s) override;
+  txn::Answer enlist(const txn::Enlistment& enlistment) override;
+  txn::Answer vote(const txn::Vote& vote) override;
+  void commit(Commit commit, AnswerDone done) override;
+  void rollback(Rollback rollback, AnswerDone done) override;
+  txn::Answer outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of,
+                      txn::Asker asker) override;
+
   // What a watcher is told. The question settles nothing.
   [[nodiscard]] txn::Answer look(const txn::Xid& xid);
   // It is a transaction of this leader that has begun and may still be committed.
   [[nodiscard]] bool is_open(const txn::Xid& xid);
-  [[nodiscard]] bool retry(const txn::Xid& xid);
 
   // --- what happens
   // `told` is called when a transaction has ended either way, and so have all branches that this leader knows of.
@@ -72,6 +71,7 @@ class Transactions {
   [[nodiscard]] bool has_output() const { return table_.has_output(); }
   void end();
 
+  [[nodiscard]] const TransactionsOptions& options() const { return options_; }
   [[nodiscard]] const txn::OpenTransactions& open() const { return table_; }
   struct Counters {
     std::uint64_t committed = 0;

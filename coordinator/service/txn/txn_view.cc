@@ -72,7 +72,7 @@ std::string wait_for_branch(const BranchShown& branch, std::string_view to_do, c
   return who;
 }
 
-std::string wait_of(const TransactionShown& shown, txn::State state, const Leader& leading) {
+std::string wait_of(const TransactionShown& shown, txn::State state, const LeaderContext& leading) {
   const auto first = [&](std::string_view standing) -> const BranchShown* {
     for (const BranchShown& branch : shown.branches) {
       if (branch.standing == standing) return &branch;
@@ -88,17 +88,17 @@ std::string wait_of(const TransactionShown& shown, txn::State state, const Leade
     }
     case txn::State::preparing:
       branch = first("preparing");
-      return branch == nullptr ? "" : wait_for_branch(*branch, "prepare and vote", leading.delivery());
+      return branch == nullptr ? "" : wait_for_branch(*branch, "prepare and vote", leading.delivery);
     case txn::State::deciding:
       return "a majority of the nodes to have the decision on disk";
     case txn::State::committing:
       branch = first("prepared");
-      return branch == nullptr ? "" : wait_for_branch(*branch, "commit", leading.delivery());
+      return branch == nullptr ? "" : wait_for_branch(*branch, "commit", leading.delivery);
     case txn::State::rolling_back:
       branch = first("prepared");
       if (branch == nullptr) branch = first("enlisted");
       if (branch == nullptr) branch = first("preparing");
-      return branch == nullptr ? "" : wait_for_branch(*branch, "roll back", leading.delivery());
+      return branch == nullptr ? "" : wait_for_branch(*branch, "roll back", leading.delivery);
     case txn::State::rolled_back:
       return "";
   }
@@ -107,11 +107,12 @@ std::string wait_of(const TransactionShown& shown, txn::State state, const Leade
 
 }  // namespace
 
-TransactionShown shown(const txn::Xid& xid, const txn::Transaction& transaction, const Leader& leading) {
+TransactionShown shown(const txn::Xid& xid, const txn::Transaction& transaction,
+                       const LeaderContext& leading) {
   TransactionShown shown = begin(xid, name(transaction.state), transaction.reason);
   for (const txn::OpenBranch& branch : transaction.branches) {
     BranchShown one = begin(xid, branch);
-    if (const auto on_its_way = leading.delivery().progress_of(xid, branch.preparation)) {
+    if (const auto on_its_way = leading.delivery.progress_of(xid, branch.preparation)) {
       one.attempts = on_its_way->attempts;
       one.last_error = on_its_way->last_error;
       one.next_attempt_in_ms = number(on_its_way->next_attempt_in_ms);

@@ -1,7 +1,7 @@
 // A transaction as people are shown it, with one sentence on what it waits for.
 #pragma once
 
-#include "coordinator/service/leader/leader.h"
+#include "coordinator/service/context/leader_context.h"
 #include "coordinator/service/types/recent_transactions.h"
 #include "coordinator/service/types/requests.h"
 
@@ -9,7 +9,7 @@ namespace vow::services {
 
 // One that is open, or whose end is being delivered.
 [[nodiscard]] TransactionShown shown(const txn::Xid& xid, const txn::Transaction& transaction,
-                                     const Leader& leading);
+                                     const LeaderContext& leading);
 // One that has ended, as this node remembers it.
 [[nodiscard]] TransactionShown shown(const RecentTransactions::Ended& ended);
 // One of which only the replicated state knows.

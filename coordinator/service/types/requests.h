@@ -36,7 +36,11 @@ struct Problem {
   std::string what;
   std::string leader;  // the client address of the leader, if it is known
 };
-[[nodiscard]] std::string_view name(Problem::Code code);
+using Code = Problem::Code;
+[[nodiscard]] std::string_view name(Code code);
+[[nodiscard]] inline Failure<Problem> reject(Code code, std::string what) {
+  return {{code, std::move(what), {}}};
+}
 
 // A resource that a client's process serves.
 struct Served {

@@ -11,6 +11,7 @@
 #include "coordinator/api/calls/call.h"
 #include "coordinator/api/calls/json.h"
 #include "coordinator/api/calls/openapi.h"
+#include "coordinator/api/calls/wire.h"
 #include "coordinator/common/base/random.h"
 #include "coordinator/common/json/json.h"
 #include "tests/api/http/fake_coordinator.h"
@@ -65,8 +66,9 @@ TEST(Interface, IsDescribedInDocs) {
       << "docs/openapi.json is out of date: VOW_REWRITE_DOCS=1 writes it again";
 }
 
-std::string came_of(const std::shared_ptr<Call>& call) {
+std::string came_of(const std::shared_ptr<Call>& call, bool on_leader = true) {
   FakeCoordinator coordinator;
+  coordinator.leading = on_leader;
   bool is_done = call->is_answered();
   if (!is_done) call->carry_out(coordinator, [&] { is_done = true; });
   EXPECT_TRUE(is_done);
@@ -78,18 +80,18 @@ std::string came_of(const std::shared_ptr<Call>& call) {
 }
 
 template <class Arguments, class Request>
-std::string by_thrift(const char* name, const Request& request) {
+std::string by_thrift(const char* name, const Request& request, bool on_leader = true) {
   const auto buffer = std::make_shared<apache::thrift::transport::TMemoryBuffer>();
   apache::thrift::protocol::TBinaryProtocol bytes(buffer);
   Arguments arguments;
   arguments.request = request;
   arguments.write(&bytes);
-  return came_of(all_calls().at(name).from_thrift(bytes));
+  return came_of(all_calls().at(name).from_thrift(bytes), on_leader);
 }
 
 template <class Request>
-std::string by_json(const char* name, const Request& request) {
-  return came_of(all_calls().at(name).from_json(*json::parse_object(to_json(request))));
+std::string by_json(const char* name, const Request& request, bool on_leader = true) {
+  return came_of(all_calls().at(name).from_json(*json::parse_object(to_json(request))), on_leader);
 }
 
 // Values that are good, at a limit, and beyond it.
@@ -202,6 +204,61 @@ TEST(Calls, RefuseACommitOfAStepWhoseBranchIsNoStep) {
   commit.__isset.step = true;
   EXPECT_EQ(by_thrift<wire::Coordinator_commit_args>("commit", commit),
             "step.branch: expected the branch of a step's command");
+}
+
+TEST(Calls, OnAFollowerAreRejectedIfLeaderOnly) {
+  wire::OfLease lease;
+  lease.lease = 1;
+  EXPECT_EQ(by_thrift<wire::Coordinator_close_lease_args>("close_lease", lease, false), "not the leader");
+  EXPECT_EQ(by_json("close_lease", lease, false), "not the leader");
+  EXPECT_EQ(by_json("close_lease", lease, true), "{}");
+  EXPECT_THAT(by_json("list_sessions", wire::Nothing(), false), ::testing::HasSubstr(R"("leading":false)"));
+}
+
+TEST(Calls, OnAFollowerIgnoreReportsAndTheClosingOfSessions) {
+  FakeCoordinator follower;
+  follower.leading = false;
+  follower.on_close_session = [](auto) { ADD_FAILURE() << "a follower has no sessions"; };
+  follower.on_report = [](auto, const auto&) { ADD_FAILURE() << "a follower has no sessions"; };
+  wire::Reports reports;
+  wire::Report& report = reports.reports.emplace_back();
+  report.xid = to_string(FakeCoordinator::some_xid());
+  report.preparation.branch = "a";
+  report.action = wire::Action::commit;
+  for (const auto& [name, request] :
+       {std::pair("report", to_json(reports)), std::pair("close_session", to_json(wire::CloseSession()))}) {
+    const auto call = all_calls().at(name).from_json(*json::parse_object(request));
+    ASSERT_FALSE(call->is_answered()) << call->came_to();
+    call->carry_out(follower, [] {});
+    EXPECT_EQ(call->came_to(), "done");
+  }
+}
+
+services::WorkKey reported_key(const std::string& branch, std::int64_t nonce) {
+  wire::Reports reports;
+  reports.reports.emplace_back().preparation.branch = branch;
+  reports.reports.back().preparation.nonce = nonce;
+  return from_wire(reports)->reports.at(0).key;
+}
+
+TEST(StepKeys, AreEncodedAsABranchAndANonce) {
+  const std::pair<services::StepKey, std::int64_t> cases[] = {
+      {{2, 199, 5, false, false}, 20}, {{2, 199, 5, true, false}, 21}, {{2, 199, 5, true, true}, 23}};
+  for (const auto& [step, nonce] : cases) {
+    services::Polled polled;
+    polled.commands.emplace_back().key = step;
+    const wire::Preparation sent = to_wire(polled).commands.at(0).preparation;
+    EXPECT_EQ(sent.branch, "-2_199");
+    EXPECT_EQ(sent.nonce, nonce);
+    EXPECT_EQ(reported_key(sent.branch, sent.nonce), step);
+  }
+}
+
+TEST(StepKeys, AreNotDecodedFromValuesThatNoCommandHas) {
+  for (const char* branch : {"a", "-02_1", "-258_1", "-2_65537", "-2_1x"})
+    EXPECT_FALSE(reported_key(branch, 4).is_step()) << branch;
+  const std::int64_t large = (std::int64_t{1} << 34) + 4;
+  EXPECT_EQ(reported_key("-2_1", large).preparation().nonce, txn::Nonce(large));
 }
 
 }  // namespace

@@ -47,24 +47,25 @@ FakeCoordinator::Told<void> FakeCoordinator::retry(const Xid& xid) {
 }
 
 void FakeCoordinator::force(const Xid& xid, txn::BranchName branch, bool is_committed,
-                            services::OperatorWord word, ForceDone done) {
+                            services::OperatorWord word, services::Done<void> done) {
   acts.push_back(fmt::format("force {} {} committed={} {}: {}", to_string(xid), branch.view(), is_committed,
                              word.who, word.why));
   done(act_answer);
 }
 
-void FakeCoordinator::add_member(NodeId node, services::MemberAddresses addresses, ForceDone done) {
+void FakeCoordinator::add_member(NodeId node, services::MemberAddresses addresses,
+                                 services::Done<void> done) {
   acts.push_back(fmt::format("add {} peer={} client={} http={}", to_string(node), addresses.peer,
                              addresses.client, addresses.http));
   done(act_answer);
 }
 
-void FakeCoordinator::promote_member(NodeId node, ForceDone done) {
+void FakeCoordinator::promote_member(NodeId node, services::Done<void> done) {
   acts.push_back("promote " + to_string(node));
   done(act_answer);
 }
 
-void FakeCoordinator::remove_member(NodeId node, ForceDone done) {
+void FakeCoordinator::remove_member(NodeId node, services::Done<void> done) {
   acts.push_back("remove " + to_string(node));
   done(act_answer);
 }

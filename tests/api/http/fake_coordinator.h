@@ -41,12 +41,13 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
 
   FakeCoordinator();
 
-  std::vector<services::TransactionShown> list(const services::TransactionFilter& filter) const override {
+  std::vector<services::TransactionShown> list_transactions(
+      const services::TransactionFilter& filter) const override {
     return on_list(filter);
   }
   std::optional<services::TransactionShown> show(const Xid& xid) const override { return on_show(xid); }
-  std::vector<services::SessionShown> sessions() const override { return sessions_shown; }
-  std::vector<services::ResourceShown> resources() const override { return resources_shown; }
+  std::vector<services::SessionShown> list_sessions() const override { return sessions_shown; }
+  std::vector<services::ResourceShown> list_resources() const override { return resources_shown; }
   const node::Node& node() const override { return lone_node.node(); }
   bool is_leading() const override { return leading; }
   services::MemberAddresses leader() const override {
@@ -59,10 +60,10 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
 
   Told<void> retry(const Xid& xid) override;
   void force(const Xid& xid, txn::BranchName branch, bool is_committed, services::OperatorWord word,
-             ForceDone done) override;
-  void add_member(NodeId node, services::MemberAddresses addresses, ForceDone done) override;
-  void promote_member(NodeId node, ForceDone done) override;
-  void remove_member(NodeId node, ForceDone done) override;
+             services::Done<void> done) override;
+  void add_member(NodeId node, services::MemberAddresses addresses, services::Done<void> done) override;
+  void promote_member(NodeId node, services::Done<void> done) override;
+  void remove_member(NodeId node, services::Done<void> done) override;
   Told<void> transfer_leadership(NodeId to) override;
 };
 

@@ -418,10 +418,10 @@ TEST_F(ClientTest, SaysRolledBackOnlyIfThatIsCertain) {
     stock.in(in).add("thing", -1);
     full.on_loop([&](services::Coordinator& coordinator) {
       txn::Vote vote;
-      vote.xid = coordinator.begin(60).value().xid;
+      vote.xid = coordinator.transactions().begin(60).value().xid;
       vote.preparation = {*txn::BranchName::from("b"), txn::Nonce(1)};
       vote.resource = "elsewhere";
-      EXPECT_EQ(coordinator.vote(vote).verdict, txn::Verdict::taken);
+      EXPECT_EQ(coordinator.transactions().vote(vote).verdict, txn::Verdict::taken);
     });
   });
   ASSERT_FALSE(result.ok());

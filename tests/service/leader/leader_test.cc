@@ -75,20 +75,21 @@ TEST_F(ANewLeader, TellsWhoWantsToRollBackThatBranchesAreStillToCommit) {
 }
 
 TEST_F(ANewLeader, TellsWhoAsksThatBranchesAreStillToCommit) {
-  EXPECT_EQ(coordinator().outcome(decided, std::nullopt, txn::Asker::watcher), committed_and_not_done);
+  EXPECT_EQ(coordinator().transactions().outcome(decided, std::nullopt, txn::Asker::watcher),
+            committed_and_not_done);
 }
 
 TEST_F(NodeCoordinatorTest, ASessionIsWaitedForNoLongerOnceItsConnectionHasClosed) {
   const auto session = open_session({{"a", 1}});
-  coordinator().poll({.session = session, .over = 77}, [](const Result<Polled, Problem>&) {});
+  coordinator().sessions().poll({.session = session, .over = 77}, [](const Result<Polled, Problem>&) {});
   node.pass(5'000);
-  ASSERT_EQ(coordinator().sessions().size(), 1u);
-  coordinator().cut_off(session, 76);
+  ASSERT_EQ(coordinator().status().list_sessions().size(), 1u);
+  coordinator().sessions().cut_off(session, 76);
   node.pass(2'000);
-  ASSERT_EQ(coordinator().sessions().size(), 1u) << "it was another connection";
-  coordinator().cut_off(session, 77);
+  ASSERT_EQ(coordinator().status().list_sessions().size(), 1u) << "it was another connection";
+  coordinator().sessions().cut_off(session, 77);
   node.pass(1'100);
-  EXPECT_TRUE(coordinator().sessions().empty());
+  EXPECT_TRUE(coordinator().status().list_sessions().empty());
 }
 
 TEST_F(NodeCoordinatorTest, ADecisionInDoubtIsUnknownWhenLeadershipEnds) {
@@ -151,8 +152,8 @@ TEST_F(NodeCoordinatorTest, ASessionOfAnEarlierTermIsNotTakenForOneOfThisTerm) {
   node.until_it_leads();
   const auto present = open_session();
   ASSERT_EQ(txn::nth_of(earlier), txn::nth_of(present));
-  coordinator().close_session(earlier);
-  EXPECT_EQ(coordinator().sessions().size(), 1u);
+  coordinator().sessions().close_session(earlier);
+  EXPECT_EQ(coordinator().status().list_sessions().size(), 1u);
 }
 
 TEST_F(NodeCoordinatorTest, AJumpOfTheWallClockMovesNoDeadline) {

@@ -8,9 +8,9 @@ namespace {
 
 using wire::LockState;
 
-class LockManagerTest : public NodeCoordinatorTest {
+class LockServiceTest : public NodeCoordinatorTest {
  protected:
-  LockManagerTest() : NodeCoordinatorTest(with_little_room()) {}
+  LockServiceTest() : NodeCoordinatorTest(with_little_room()) {}
   static CoordinatorOptions with_little_room() {
     CoordinatorOptions little = options();
     little.leader.locks = {.requests_max = 20, .leases_max = 3};
@@ -18,10 +18,9 @@ class LockManagerTest : public NodeCoordinatorTest {
   }
 
   template <class Asked, class Answer>
-  Result<Answer, Problem> call(void (NodeCoordinator::*which)(const Asked&, Done<Answer>),
-                               const Asked& request) {
+  Result<Answer, Problem> call(void (LockApi::*which)(const Asked&, Done<Answer>), const Asked& request) {
     std::optional<Result<Answer, Problem>> answer;
-    (coordinator().*which)(request, [&](Result<Answer, Problem> told) { answer = std::move(told); });
+    (coordinator().locks().*which)(request, [&](Result<Answer, Problem> told) { answer = std::move(told); });
     node.turn();
     return answer.value();
   }
@@ -29,12 +28,12 @@ class LockManagerTest : public NodeCoordinatorTest {
     wire::OpenLease request;
     request.process = "p" + std::to_string(ttl_ms);
     request.ttl_ms = ttl_ms;
-    return call(&NodeCoordinator::open_lease, request);
+    return call(&LockApi::open_lease, request);
   }
   Result<wire::Lease, Problem> renew(std::int64_t lease) {
     wire::OfLease request;
     request.lease = lease;
-    return call(&NodeCoordinator::renew_lease, request);
+    return call(&LockApi::renew_lease, request);
   }
   static wire::AcquireLock job(std::int64_t lease, std::int64_t number = 1, std::optional<txn::Xid> of = {}) {
     wire::AcquireLock request;
@@ -46,13 +45,13 @@ class LockManagerTest : public NodeCoordinatorTest {
     return request;
   }
   Result<wire::LockAnswer, Problem> acquire(const wire::AcquireLock& request) {
-    return call(&NodeCoordinator::acquire_lock, request);
+    return call(&LockApi::acquire_lock, request);
   }
   void bob_waits(std::int32_t wait_ms = 60'000) {
     wire::AcquireLock request = job(bob);
     request.wait_ms = wait_ms;
     told_bob.reset();
-    coordinator().acquire_lock(request, [this](const auto& answer) { told_bob = answer.value(); });
+    coordinator().locks().acquire_lock(request, [this](const auto& answer) { told_bob = answer.value(); });
     node.turn();
   }
   [[nodiscard]] bool bob_holds() const { return told_bob && told_bob->state == LockState::held; }
@@ -67,7 +66,7 @@ class LockManagerTest : public NodeCoordinatorTest {
   std::optional<wire::LockAnswer> told_bob;
 };
 
-TEST_F(LockManagerTest, EndsALeaseATenthLaterThanItsProcessDoes) {
+TEST_F(LockServiceTest, EndsALeaseATenthLaterThanItsProcessDoes) {
   ASSERT_EQ(acquire(job(ann))->state, LockState::held);
   bob_waits();
   node.pass(500);
@@ -81,14 +80,14 @@ TEST_F(LockManagerTest, EndsALeaseATenthLaterThanItsProcessDoes) {
   EXPECT_EQ(acquire(job(ann, 2)).error().code, Problem::Code::not_found);
 }
 
-TEST_F(LockManagerTest, DoesNotRenewALeaseWhoseEndIsOnItsWay) {
+TEST_F(LockServiceTest, DoesNotRenewALeaseWhoseEndIsOnItsWay) {
   node.set_disk_works(false);
   node.pass(1'100);
   ASSERT_EQ(coordinator().machine().locks().leases().size(), 2u);
   EXPECT_FALSE(renew(ann).ok());
 }
 
-TEST_F(LockManagerTest, GivesEachLeaseItsWholeTimeInANewTerm) {
+TEST_F(LockServiceTest, GivesEachLeaseItsWholeTimeInANewTerm) {
   const std::int64_t token = acquire(job(ann))->token;
   node.pass(900);
   change_leader();
@@ -99,7 +98,7 @@ TEST_F(LockManagerTest, GivesEachLeaseItsWholeTimeInANewTerm) {
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockManagerTest, NamesTheHolderToWhoHasWaitedInVainAndKeepsItsPlace) {
+TEST_F(LockServiceTest, NamesTheHolderToWhoHasWaitedInVainAndKeepsItsPlace) {
   (void)acquire(job(ann));
   bob_waits(200);
   (void)acquire(job(bob, 2));
@@ -109,18 +108,18 @@ TEST_F(LockManagerTest, NamesTheHolderToWhoHasWaitedInVainAndKeepsItsPlace) {
   EXPECT_EQ(acquire(job(bob))->state, LockState::held);
 }
 
-TEST_F(LockManagerTest, RefusesANumberThatStandsForAnotherLock) {
+TEST_F(LockServiceTest, RefusesANumberThatStandsForAnotherLock) {
   wire::AcquireLock request = job(ann);
   (void)acquire(request);
   request.name = "another";
   EXPECT_EQ(acquire(request).error().code, Problem::Code::invalid);
 }
 
-TEST_F(LockManagerTest, PassesOnARevokedLockOnlyWhenItsHolderMustKnow) {
+TEST_F(LockServiceTest, PassesOnARevokedLockOnlyWhenItsHolderMustKnow) {
   (void)acquire(job(ann));
   wire::RevokeLock revoke;
   revoke.name = "job";
-  ASSERT_TRUE(call(&NodeCoordinator::revoke_lock, revoke).ok());
+  ASSERT_TRUE(call(&LockApi::revoke_lock, revoke).ok());
   change_leader();
   for (int renewals = 0; renewals < 3; ++renewals) {
     EXPECT_FALSE(told_bob);
@@ -131,7 +130,7 @@ TEST_F(LockManagerTest, PassesOnARevokedLockOnlyWhenItsHolderMustKnow) {
   EXPECT_TRUE(renew(ann).ok()) << "its other locks stay";
 }
 
-TEST_F(LockManagerTest, KeepsTheLockOfACommitPastItsLeaseAndItsLeaderUntilAllBranchesAreDone) {
+TEST_F(LockServiceTest, KeepsTheLockOfACommitPastItsLeaseAndItsLeaderUntilAllBranchesAreDone) {
   const txn::Xid xid = begin_with_votes();
   (void)acquire(job(ann, 1, xid));
   commit(xid);
@@ -147,7 +146,7 @@ TEST_F(LockManagerTest, KeepsTheLockOfACommitPastItsLeaseAndItsLeaderUntilAllBra
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockManagerTest, RollsBackATransactionWhoseLeaseEndsAndKeepsItsLockUntilItIsUndone) {
+TEST_F(LockServiceTest, RollsBackATransactionWhoseLeaseEndsAndKeepsItsLockUntilItIsUndone) {
   const auto session = open_session({{"a"}, {"b"}});
   const txn::Xid xid = begin_with_votes(session);
   (void)acquire(job(ann, 1, xid));
@@ -160,17 +159,18 @@ TEST_F(LockManagerTest, RollsBackATransactionWhoseLeaseEndsAndKeepsItsLockUntilI
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockManagerTest, AsksWhetherItStillLeadsBeforeATransactionThatOnlyReadUnderALockSucceeds) {
+TEST_F(LockServiceTest, AsksWhetherItStillLeadsBeforeATransactionThatOnlyReadUnderALockSucceeds) {
   const txn::Xid xid = begin();
   (void)acquire(job(ann, 1, xid));
   for (int times = 0; times < 2; ++times)
-    coordinator().commit({xid, {}}, [this](const txn::Answer& answer) { answers.push_back(answer); });
+    coordinator().transactions().commit({xid, {}},
+                                        [this](const txn::Answer& answer) { answers.push_back(answer); });
   EXPECT_TRUE(answers.empty());
   node.turn();
   EXPECT_EQ(answers, std::vector(2, txn::Answer{Verdict::nothing_to_commit}));
 }
 
-TEST_F(LockManagerTest, ReleasesTheLockOfASilentTransactionAtItsDeadline) {
+TEST_F(LockServiceTest, ReleasesTheLockOfASilentTransactionAtItsDeadline) {
   (void)acquire(job(bob, 2, begin()));
   bob_waits();
   node.pass(29'000);
@@ -179,7 +179,7 @@ TEST_F(LockManagerTest, ReleasesTheLockOfASilentTransactionAtItsDeadline) {
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockManagerTest, HasNoLockForTransactionsOfOtherTermsOrOfTheFuture) {
+TEST_F(LockServiceTest, HasNoLockForTransactionsOfOtherTermsOrOfTheFuture) {
   const txn::Xid xid = begin();
   (void)acquire(job(bob, 2, xid));
   change_leader();
@@ -191,22 +191,22 @@ TEST_F(LockManagerTest, HasNoLockForTransactionsOfOtherTermsOrOfTheFuture) {
   EXPECT_EQ(acquire(job(bob, 4, future))->state, LockState::transaction_not_open);
 }
 
-TEST_F(LockManagerTest, LeavesRoomForOthersAlsoIfRequestsComeAtOnce) {
+TEST_F(LockServiceTest, LeavesRoomForOthersAlsoIfRequestsComeAtOnce) {
   for (std::int64_t number = 1; number <= 100; ++number)
-    coordinator().acquire_lock(job(ann, number), [](const auto&) {});
+    coordinator().locks().acquire_lock(job(ann, number), [](const auto&) {});
   EXPECT_TRUE(acquire(job(bob)).ok());
   EXPECT_EQ(refused("locks.requests_max"), 90);
   EXPECT_THAT(acquire(job(ann, 101)).error().what, ::testing::HasSubstr("locks.requests_max"));
-  coordinator().open_lease({}, [](const auto&) {});
+  coordinator().locks().open_lease({}, [](const auto&) {});
   EXPECT_EQ(open(1'000).error().code, Problem::Code::overloaded);
 }
 
-TEST_F(LockManagerTest, ReleasesARevokedLockAfterTheLeasePlusATenth) {
+TEST_F(LockServiceTest, ReleasesARevokedLockAfterTheLeasePlusATenth) {
   (void)acquire(job(ann));
   bob_waits();
   wire::RevokeLock revoke;
   revoke.name = "job";
-  ASSERT_TRUE(call(&NodeCoordinator::revoke_lock, revoke).ok());
+  ASSERT_TRUE(call(&LockApi::revoke_lock, revoke).ok());
   node.pass(50);  // the leader counts from the tick at which it first sees the revocation
   node.pass(500);
   ASSERT_TRUE(renew(ann).ok());
@@ -216,7 +216,7 @@ TEST_F(LockManagerTest, ReleasesARevokedLockAfterTheLeasePlusATenth) {
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockManagerTest, ExpiresANewLeaseAfterItsTtlPlusATenth) {
+TEST_F(LockServiceTest, ExpiresANewLeaseAfterItsTtlPlusATenth) {
   (void)acquire(job(ann));
   bob_waits();
   node.pass(1'050);
@@ -225,13 +225,13 @@ TEST_F(LockManagerTest, ExpiresANewLeaseAfterItsTtlPlusATenth) {
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockManagerTest, CountsARenewalFromItsConfirmationByAMajority) {
+TEST_F(LockServiceTest, CountsARenewalFromItsConfirmationByAMajority) {
   (void)acquire(job(ann));
   bob_waits();
   wire::OfLease request;
   request.lease = ann;
   bool is_renewed = false;
-  coordinator().renew_lease(request, [&](const auto& response) { is_renewed = response.ok(); });
+  coordinator().locks().renew_lease(request, [&](const auto& response) { is_renewed = response.ok(); });
   EXPECT_FALSE(is_renewed);
   node.pass(50);
   ASSERT_TRUE(is_renewed);
@@ -241,7 +241,7 @@ TEST_F(LockManagerTest, CountsARenewalFromItsConfirmationByAMajority) {
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockManagerTest, KeepsATransactionLockUntilTheDeadline) {
+TEST_F(LockServiceTest, KeepsATransactionLockUntilTheDeadline) {
   (void)acquire(job(bob, 2, begin()));
   bob_waits();
   node.pass(29'950);

@@ -18,7 +18,7 @@ class SagasOfPrograms : public DrivenSagas {
     trip.name = "trip";
     trip.owner = owner;
     const sagas::SagaId id{begin(), 0};
-    coordinator().commit({id.xid, {}, 0, {trip}}, [](const txn::Answer&) {});
+    coordinator().transactions().commit({id.xid, {}, 0, {trip}}, [](const txn::Answer&) {});
     node.turn();
     return id;
   }
@@ -27,7 +27,7 @@ class SagasOfPrograms : public DrivenSagas {
     added.step.name = name;
     added.step.call = "hotels/book";
     added.step.input = "7";
-    coordinator().add_step(added, 60'000, tell());
+    coordinator().sagas().add_step(added, 60'000, tell());
     node.turn();
   }
   SagaStandsDone tell() {
@@ -44,7 +44,7 @@ class SagasOfPrograms : public DrivenSagas {
 };
 
 TEST_F(SagasOfPrograms, TellTheProgramWhatItsStepsReturn) {
-  const auto service = coordinator().open_session({"service", {{"hotels/book"}}, owner})->session;
+  const auto service = coordinator().sessions().open_session({"service", {{"hotels/book"}}, owner})->session;
   const sagas::SagaId id = begin_program();
   add(id, 0, "hotel");
   add(id, 0, "hotel");  // its answer was lost
@@ -59,30 +59,30 @@ TEST_F(SagasOfPrograms, TellTheProgramWhatItsStepsReturn) {
   add(id, 0, "car");
   add(id, 5, "car");
   EXPECT_THAT(told(), ElementsAre(HasSubstr("none of them is \"car\" at place 0"), HasSubstr("at place 5")));
-  coordinator().await_saga(id, 60'000, tell());
-  coordinator().end_saga(id, {}, tell());
+  coordinator().sagas().await_saga(id, 60'000, tell());
+  coordinator().sagas().end_saga(id, {}, tell());
   node.turn();
   EXPECT_THAT(told(), ElementsAre("done", "done"));
-  coordinator().end_saga(id, {}, tell());
+  coordinator().sagas().end_saga(id, {}, tell());
   EXPECT_THAT(told(), ElementsAre("done")) << "the answer was lost";
 }
 
 TEST_F(SagasOfPrograms, AreUndoneIfTheirProcessIsGone) {
   const auto service = open_session({{"hotels/book"}});
-  const auto program = coordinator().open_session({"program", {}, owner})->session;
+  const auto program = coordinator().sessions().open_session({"program", {}, owner})->session;
   const sagas::SagaId id = begin_program();
   add(id, 0, "hotel");
   report(service, poll(service).commands.at(0), done("12"));
   EXPECT_THAT(told(), ElementsAre("done: 12"));
-  coordinator().close_session(program);
+  coordinator().sessions().close_session(program);
   for (int i = 0; i < 9; ++i) {
     (void)poll(service);  // it lives
     node.pass(1'000);
   }
   EXPECT_EQ(shown(id).state, "running") << "it may come back";
-  const auto again = coordinator().open_session({"program", {}, owner})->session;
+  const auto again = coordinator().sessions().open_session({"program", {}, owner})->session;
   node.pass(1'000);
-  coordinator().close_session(again);
+  coordinator().sessions().close_session(again);
   node.restart();
   node.until_it_leads();
   node.pass(9'000);
@@ -95,26 +95,26 @@ TEST_F(SagasOfPrograms, AreUndoneIfTheirProcessIsGone) {
 }
 
 TEST_F(SagasOfPrograms, TellWhatThePivotReturnedAlsoOnceTheyHaveEnded) {
-  const auto service = coordinator().open_session({"service", {{"hotels/book"}}, owner})->session;
+  const auto service = coordinator().sessions().open_session({"service", {{"hotels/book"}}, owner})->session;
   const sagas::SagaId id = begin_program();
   sagas::AddStep pay{.saga = id, .place = 0, .step = {}};
   pay.step.name = "pay";
   pay.step.call = "hotels/book";
   pay.step.input = "7";
   pay.step.is_pivot = true;
-  coordinator().add_step(pay, 1, tell());  // gives up soon
+  coordinator().sagas().add_step(pay, 1, tell());  // gives up soon
   node.pass(50);
   EXPECT_THAT(told(), ElementsAre("running"));
-  coordinator().end_saga(id, "too late", tell());
+  coordinator().sagas().end_saga(id, "too late", tell());
   EXPECT_THAT(told(), ElementsAre("running")) << "it may have been paid";
   report(service, poll(service).commands.at(0), done("12"));
-  coordinator().add_step(pay, 60'000, tell());
+  coordinator().sagas().add_step(pay, 60'000, tell());
   EXPECT_THAT(told(), ElementsAre("done: 12"));
   node.restart();
   node.until_it_leads();
-  coordinator().add_step(pay, 60'000, tell());
+  coordinator().sagas().add_step(pay, 60'000, tell());
   EXPECT_THAT(told(), ElementsAre("done: 12")) << "the log has told it again";
-  coordinator().await_saga({id.xid, 1}, 60'000, tell());
+  coordinator().sagas().await_saga({id.xid, 1}, 60'000, tell());
   EXPECT_THAT(told(), ElementsAre(HasSubstr("has ended, and how is not known here")));
 }
 
@@ -125,27 +125,28 @@ TEST_F(SagasOfPrograms, MayBeGivenUpBeforeTheyBegin) {
   trip.name = "trip";
   trip.owner = owner;
   const sagas::SagaId id{xid, 0};
-  coordinator().commit({xid, {preparation("a"), preparation("b")}, 0, {trip}}, [](const txn::Answer&) {});
+  coordinator().transactions().commit({xid, {preparation("a"), preparation("b")}, 0, {trip}},
+                                      [](const txn::Answer&) {});
   node.turn();
-  coordinator().end_saga(id, "it has thrown", tell());
+  coordinator().sagas().end_saga(id, "it has thrown", tell());
   node.turn();
   EXPECT_THAT(told(), ElementsAre("compensated: it has thrown"));
 }
 
 TEST_F(SagasOfPrograms, AnswerAfterAWhileInAnyCase) {
   const sagas::SagaId id = begin_program();
-  coordinator().await_saga(id, 100, tell());
+  coordinator().sagas().await_saga(id, 100, tell());
   EXPECT_THAT(told(), IsEmpty());
   node.pass(200);
   EXPECT_THAT(told(), ElementsAre("running"));
 }
 
 TEST_F(SagasOfPrograms, AbortTenSecondsAfterTheLastSessionOfTheirProcess) {
-  const auto program = coordinator().open_session({"program", {}, owner})->session;
+  const auto program = coordinator().sessions().open_session({"program", {}, owner})->session;
   const sagas::SagaId id = begin_program();
   add(id, 0, "hotel");
   node.pass(1'000);
-  coordinator().close_session(program);
+  coordinator().sessions().close_session(program);
   node.pass(9'950);
   EXPECT_EQ(shown(id).state, "running");
   node.pass(50);

@@ -31,13 +31,14 @@ class DrivenSagas : protected Services, public NodeCoordinatorTest {
                       std::optional<txn::Xid> xid = {}) {
     const std::string list = R"({"name": "trip", "steps": [)" + steps + "]}";
     const sagas::SagaId id{xid ? *xid : begin(), 0};
-    coordinator().commit({id.xid, std::move(with), 0, {*sagas::read_list(**json::parse_object(list))}},
-                         [this](const txn::Answer& answer) { answers.push_back(answer); });
+    coordinator().transactions().commit(
+        {id.xid, std::move(with), 0, {*sagas::read_list(**json::parse_object(list))}},
+        [this](const txn::Answer& answer) { answers.push_back(answer); });
     node.turn();
     EXPECT_EQ(answers.back().verdict, Verdict::committed);
     return id;
   }
-  wire::SagaShown shown(const sagas::SagaId& id) { return coordinator().show(id).value(); }
+  wire::SagaShown shown(const sagas::SagaId& id) { return coordinator().status().show(id).value(); }
   static Report done(std::string output = {}) {
     Report report;
     report.done = true;
@@ -54,18 +55,20 @@ class DrivenSagas : protected Services, public NodeCoordinatorTest {
     as.xid = command.xid;
     as.key = command.key;
     as.action = command.action;
-    coordinator().report(session, as);
+    coordinator().sessions().report(session, as);
     node.turn();
   }
   // A transaction with one branch does what the command says.
   txn::Answer commit_step(txn::SessionNumber session, const Command& command, const txn::Xid& by) {
     const txn::Preparation branch{*txn::BranchName::from("b"), txn::Nonce(7)};
-    EXPECT_EQ(coordinator().vote({by, branch, "db", txn::Ballot::prepared, session}).verdict, Verdict::taken);
+    EXPECT_EQ(coordinator().transactions().vote({by, branch, "db", txn::Ballot::prepared, session}).verdict,
+              Verdict::taken);
     Commit commit{by, {branch}};
     const bool undoes = command.action == txn::Action::undo_step;
     const StepKey& key = command.key.step();
     commit.step = {{command.xid, key.saga}, {key.step, undoes}, R"("committed")", by};
-    coordinator().commit(commit, [this](const txn::Answer& answer) { answers.push_back(answer); });
+    coordinator().transactions().commit(commit,
+                                        [this](const txn::Answer& answer) { answers.push_back(answer); });
     node.turn();
     return answers.back();
   }
@@ -80,7 +83,7 @@ class DrivenSagas : protected Services, public NodeCoordinatorTest {
   std::string act(const sagas::SagaId& id, sagas::Act::Kind kind, const std::string& step = {},
                   bool undoes = false) {
     std::string said = "nothing";
-    coordinator().act(
+    coordinator().admin().act(
         id, {.kind = kind, .output = "7", .undoes = undoes, .who = "ann", .why = "a test"}, step,
         [&](const Result<void, Problem>& result) { said = result ? "done" : result.error().what; });
     node.turn();

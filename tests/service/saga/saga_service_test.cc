@@ -137,7 +137,7 @@ TEST_F(DrivenSagas, LeaveAStepThatTakesLongToTheProcessThatHasIt) {
     node.pass(2'000);
     EXPECT_THAT(poll(other).commands, IsEmpty());
   }
-  coordinator().close_session(slow);
+  coordinator().sessions().close_session(slow);
   node.turn();
   EXPECT_EQ(poll(other).commands.size(), 1u);
 }
@@ -149,7 +149,7 @@ TEST_F(DrivenSagas, TakeASilentProcessForAnErrorOfTheStepThatItHad) {
   const auto die = [&] {
     const auto victim = open_session({{"hotels/book"}});
     ASSERT_EQ(told(poll(victim)).size(), 1u);
-    coordinator().cut_off(victim, 0);
+    coordinator().sessions().cut_off(victim, 0);
     node.pass(1'100);
   };
   die();
@@ -167,13 +167,13 @@ TEST_F(DrivenSagas, AreAFindingWhileAStepOrItsUndoingFailsAgainAndAgain) {
   for (const bool undoes : {false, true}) {
     for (std::uint32_t errors = 0, polls = 0; errors < sagas::Attempts::several_errors && polls < 2'000;
          ++polls) {
-      ASSERT_THAT(findings_of(coordinator(), {}), IsEmpty());
+      ASSERT_THAT(findings_of(coordinator().status(), {}), IsEmpty());
       for (const Command& each : poll(service).commands) {
         report(service, each, failed("no paper"));
         ++errors;
       }
     }
-    const wire::Finding found = findings_of(coordinator(), {}).at(0);
+    const wire::Finding found = findings_of(coordinator().status(), {}).at(0);
     EXPECT_THAT(found.what, HasSubstr(undoes ? "Undoing step hotel of trip" : "Step hotel of trip"));
     EXPECT_EQ(found.critical, undoes);
     EXPECT_EQ(found.error, "no paper");
@@ -257,7 +257,7 @@ TEST_F(DrivenSagas, DoNotSendWhatAnOperatorHasSkipped) {
 TEST_F(DrivenSagas, ShareNoNamesWithBranches) {
   const txn::Xid xid = begin();
   EXPECT_EQ(vote(xid, "-0_0"), Verdict::invalid);
-  EXPECT_EQ(coordinator().enlist({xid, *txn::BranchName::from("-0_0"), "a", {}, 3}).verdict,
+  EXPECT_EQ(coordinator().transactions().enlist({xid, *txn::BranchName::from("-0_0"), "a", {}, 3}).verdict,
             Verdict::invalid);
   EXPECT_EQ(vote(xid, "-00"), Verdict::taken);
 }
@@ -376,7 +376,7 @@ TEST_F(DrivenSagas, TryAgainAtOnceWhenAskedTo) {
   report(service, poll(service).commands.at(0), failed("no paper"));
   EXPECT_THAT(shown(id).waiting_for, HasSubstr("attempt 1 failed (no paper); the next is in"));
   EXPECT_THAT(poll(service).commands, IsEmpty());
-  EXPECT_TRUE(coordinator().retry(id).ok());
+  EXPECT_TRUE(coordinator().admin().retry(id).ok());
   EXPECT_EQ(poll(service).commands.size(), 1u);
 }
 

@@ -19,7 +19,7 @@ class StatusTest : public NodeCoordinatorTest {
     request.after = after;
     request.wait_ms = wait_ms;
     told.reset();
-    coordinator().status(request, [this](const Result<wire::Status, Problem>& result) {
+    coordinator().status().await_status(request, [this](const Result<wire::Status, Problem>& result) {
       if (result) told = *result;
       refusals += result ? 0 : 1;
     });
@@ -59,7 +59,7 @@ TEST_F(StatusTest, MissesAProcessThatFellSilentForAWhileAndNoneThatSaidGoodbye) 
   const auto session = open_session({{"a"}, {"b"}});
   commit(begin_with_votes(session));
   confirm_all(session);
-  coordinator().close_session(session);
+  coordinator().sessions().close_session(session);
   EXPECT_THAT(findings_after(15'000), IsEmpty());
   open_session({{"c"}, {"d"}});
   EXPECT_THAT(findings_after(15'000), ElementsAre(StartsWith("No process serves c: test went away")));
@@ -71,8 +71,8 @@ TEST_F(StatusTest, QuotesADatabaseThatRefusesToRollBack) {
   const txn::Xid xid = begin_with_votes(session);
   roll_back(xid);
   for (const Command& each : poll(session).commands)
-    coordinator().report(session,
-                         {xid, each.preparation, each.action, each.resource == "a", "disk full", false});
+    coordinator().sessions().report(session,
+                                    {xid, each.key, each.action, each.resource == "a", "disk full", false});
   ASSERT_THAT(findings_after(3'000), ElementsAre(StartsWith("! b refuses to finish transactions")));
   EXPECT_EQ(told->findings[0].error, "disk full");
   EXPECT_EQ(told->findings[0].xid, to_string(xid));
@@ -84,7 +84,8 @@ TEST_F(StatusTest, SaysThatAResourceFallsBehindIfItConfirmsTooSlowly) {
   const auto confirm_one_in_each_of = [&](int seconds) {
     while (seconds-- > 0) {
       std::vector<Command> taken;
-      coordinator().poll({session, 1, 0}, [&](Result<Polled, Problem> polled) { taken = polled->commands; });
+      coordinator().sessions().poll({session, 1, 0},
+                                    [&](Result<Polled, Problem> polled) { taken = polled->commands; });
       node.pass(1'000);
       for (const Command& each : taken) report_done(session, each);
     }
@@ -102,7 +103,7 @@ TEST_F(StatusTest, SaysWhyItsNodeIsNotReady) {
 }
 
 TEST_F(StatusTest, SaysWhenMostTransactionsAreRolledBackOrOneStaysOpen) {
-  vote(coordinator().begin(600)->xid, "a");
+  vote(coordinator().transactions().begin(600)->xid, "a");
   for (int i = 0; i < 12; ++i) roll_back(begin());
   EXPECT_THAT(findings_after(2'000), ElementsAre(HasSubstr("than committed: 12 against 0")));
   EXPECT_THAT(findings_after(30'000), ElementsAre(StartsWith("A transaction has been open for 32")));
@@ -126,7 +127,7 @@ TEST_F(StatusTest, ARowIsHotOnlyWhileSeveralKeepWaitingForIt) {
   }
   const auto wait_for = [&](int ms) {
     for (; ms > 0; ms -= 50) {
-      ASSERT_TRUE(coordinator().find_deadlocks(session, waits).ok());
+      ASSERT_TRUE(coordinator().sessions().find_deadlocks(session, waits).ok());
       node.pass(50);
     }
   };
@@ -170,11 +171,11 @@ TEST_F(StatusTest, ShowsWhenEachBranchVotedAndConfirmed) {
       node.pass(100);
       vote(xid, branch, session);
     }
-    EXPECT_EQ(coordinator().show(xid)->decided_ms, 0);
+    EXPECT_EQ(coordinator().status().show(xid)->decided_ms, 0);
     node.pass(100);
     commits ? commit(xid) : roll_back(xid);
     confirm_all(session);
-    const TransactionShown one = coordinator().show(xid).value();
+    const TransactionShown one = coordinator().status().show(xid).value();
     std::vector times{one.branches.at(0).voted_ms, one.branches.at(1).voted_ms, one.decided_ms,
                       one.branches.at(0).confirmed_ms};
     for (std::int64_t& each : times) each -= one.begun_ms;
@@ -191,7 +192,7 @@ TEST_F(StatusTest, ListsUnfinishedTransactionsTheOldestFirstAPageAtATime) {
   std::vector<txn::Xid> listed;
   TransactionFilter filter{.state = {}, .resource = {}, .limit = 30, .unfinished = true};
   for (int page = 0; page < 25; ++page) {
-    for (const TransactionShown& each : coordinator().list(filter))
+    for (const TransactionShown& each : coordinator().status().list_transactions(filter))
       filter.after = listed.emplace_back(*txn::parse_xid(each.xid));
   }
   EXPECT_TRUE(listed == all);

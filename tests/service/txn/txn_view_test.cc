@@ -17,7 +17,7 @@ TEST_F(NodeCoordinatorTest, TimesDecisionsUntilTheyAreOnRecord) {
   node.set_disk_works(true);
   commit(begin_with_votes());
   node.turn();
-  const auto all = coordinator().metrics();
+  const auto all = coordinator().status().metrics();
   const auto times = std::find_if(all.begin(), all.end(), [](const Metric& each) {
     return each.name == "vow_decision_duration_seconds";
   });
@@ -36,7 +36,7 @@ TEST_F(NodeCoordinatorTest, TimesDecisionsUntilTheyAreOnRecord) {
 
 TEST_F(NodeCoordinatorTest, TellsMonitoringWhichCheckFails) {
   const auto ok = [&](const std::string& check) {
-    for (const Metric& each : coordinator().metrics())
+    for (const Metric& each : coordinator().status().metrics())
       if (each.name == "vow_check_ok" && each.labels.at("check") == check) return each.value;
     return -1.0;
   };
@@ -56,7 +56,7 @@ TEST_F(NodeCoordinatorTest, MeasuresTheResourcesWithTheLargestBacklogsIfThereAre
   node.turn();
   double resources = 0;
   std::map<std::string, double> backlogs;
-  for (const Metric& each : coordinator().metrics()) {
+  for (const Metric& each : coordinator().status().metrics()) {
     if (each.name == "vow_resource_backlog") backlogs[each.labels.at("resource")] = each.value;
     if (each.name == "vow_resources") resources = each.value;
   }
@@ -67,7 +67,7 @@ TEST_F(NodeCoordinatorTest, MeasuresTheResourcesWithTheLargestBacklogsIfThereAre
 }
 
 TEST_F(NodeCoordinatorTest, IsNotReadyWhileItsDiskIsFull) {
-  const auto disk = [&] { return coordinator().checks().at(0); };
+  const auto disk = [&] { return coordinator().status().checks().at(0); };
   EXPECT_TRUE(disk().ok);
   node.node().disk_event(node::LogRefused{"full"});
   node.turn();
@@ -78,8 +78,8 @@ TEST_F(NodeCoordinatorTest, IsNotReadyWhileItsDiskIsFull) {
 
 TEST_F(NodeCoordinatorTest, SaysForHowLongItsDiskHangs) {
   std::vector<Check> told;
-  coordinator().on_disk_changed([&](const Check& disk) { told.push_back(disk); });
-  const auto disk = [&] { return coordinator().checks().at(0); };
+  coordinator().status().on_disk_changed([&](const Check& disk) { told.push_back(disk); });
+  const auto disk = [&] { return coordinator().status().checks().at(0); };
   node.pass(10'000);
   node.set_disk_works(false);
   commit(begin_with_votes());
@@ -103,23 +103,26 @@ TEST_F(NodeCoordinatorTest, SaysForHowLongItsDiskHangs) {
 
 TEST_F(NodeCoordinatorTest, ShowsWhatATransactionWaitsFor) {
   const txn::Xid xid = begin_with_votes();
-  EXPECT_EQ(coordinator().show(xid)->state, "open");
+  EXPECT_EQ(coordinator().status().show(xid)->state, "open");
   commit(xid);
   node.turn();
-  const auto shown = coordinator().show(xid);
+  const auto shown = coordinator().status().show(xid);
   ASSERT_TRUE(shown.has_value());
   EXPECT_EQ(shown->state, "committing");
   EXPECT_EQ(shown->waiting_for, "branch a of a to commit: no process that serves a is connected");
-  EXPECT_EQ(coordinator().list({.state = "committing", .resource = "", .limit = 10}).size(), 1u);
-  EXPECT_TRUE(coordinator().list({.state = "open", .resource = "", .limit = 10}).empty());
-  EXPECT_EQ(coordinator().list({.state = "", .resource = "a", .limit = 10}).size(), 1u);
-  EXPECT_TRUE(coordinator().list({.state = "", .resource = "c", .limit = 10}).empty());
+  EXPECT_EQ(
+      coordinator().status().list_transactions({.state = "committing", .resource = "", .limit = 10}).size(),
+      1u);
+  EXPECT_TRUE(
+      coordinator().status().list_transactions({.state = "open", .resource = "", .limit = 10}).empty());
+  EXPECT_EQ(coordinator().status().list_transactions({.state = "", .resource = "a", .limit = 10}).size(), 1u);
+  EXPECT_TRUE(coordinator().status().list_transactions({.state = "", .resource = "c", .limit = 10}).empty());
 }
 
 TEST_F(NodeCoordinatorTest, ShowsSessionsByTheNumbersThatTheyCallWith) {
   const txn::SessionNumber session = open_session({{"a", 3}});
-  ASSERT_EQ(coordinator().sessions().size(), 1u);
-  const SessionShown shown = coordinator().sessions().at(0);
+  ASSERT_EQ(coordinator().status().list_sessions().size(), 1u);
+  const SessionShown shown = coordinator().status().list_sessions().at(0);
   EXPECT_EQ(shown.session, static_cast<std::int64_t>(session.value()));
   ASSERT_EQ(shown.serves.size(), 1u);
   EXPECT_EQ(shown.serves[0].resource, "a");
@@ -130,7 +133,7 @@ TEST_F(NodeCoordinatorTest, SaysWhyATransactionWasRolledBack) {
   const txn::Xid xid = begin();
   EXPECT_EQ(vote(xid, "a", {}, txn::Ballot::refused), Verdict::rolled_back);
   node.pass(40'000);
-  const auto shown = coordinator().show(xid);
+  const auto shown = coordinator().status().show(xid);
   ASSERT_TRUE(shown.has_value());
   EXPECT_EQ(shown->state, "rolled_back");
   EXPECT_EQ(shown->reason, "vote_refused");
@@ -141,9 +144,9 @@ TEST_F(NodeCoordinatorTest, AMemberThatCannotBePromotedYetIsNamed) {
   node.set_absent(newcomer);
   std::vector<Result<void, Problem>> told;
   const auto done = [&](const Result<void, Problem>& result) { told.push_back(result); };
-  coordinator().add_member(newcomer, {}, done);
+  coordinator().admin().add_member(newcomer, {}, done);
   node.turn();
-  coordinator().promote_member(newcomer, done);
+  coordinator().admin().promote_member(newcomer, done);
   node.turn();
   ASSERT_EQ(told.size(), 2u);
   EXPECT_TRUE(told[0].ok());
@@ -156,11 +159,11 @@ TEST_F(NodeCoordinatorTest, TellsEveryoneWhereItsNodeIs) {
 }
 
 TEST_F(NodeCoordinatorTest, IsReadyWhenEveryCheckIs) {
-  for (const Check& check : coordinator().checks())
+  for (const Check& check : coordinator().status().checks())
     EXPECT_TRUE(check.ok) << check.name << ": " << check.detail;
   node.restart();
   bool all = true;
-  for (const Check& check : coordinator().checks()) all = all && check.ok;
+  for (const Check& check : coordinator().status().checks()) all = all && check.ok;
   EXPECT_FALSE(all);
 }
 

@@ -17,15 +17,15 @@ class ANodeForFewResources : public NodeCoordinatorTest {
 
 TEST_F(ANodeForFewResources, OpensSessionsForThoseThatAreThereHoweverFullItIs) {
   (void)open_session({{"a", 1}, {"b", 1}, {"c", 1}});
-  EXPECT_TRUE(coordinator().open_session({"another instance", {{"a", 1}}}).ok());
-  EXPECT_TRUE(coordinator().open_session({"an initiator", {}}).ok());
-  EXPECT_FALSE(coordinator().open_session({"a newcomer", {{"d", 1}}}).ok());
+  EXPECT_TRUE(coordinator().sessions().open_session({"another instance", {{"a", 1}}}).ok());
+  EXPECT_TRUE(coordinator().sessions().open_session({"an initiator", {}}).ok());
+  EXPECT_FALSE(coordinator().sessions().open_session({"a newcomer", {{"d", 1}}}).ok());
   EXPECT_EQ(refused("transactions.resources_max"), 1);
 }
 
 TEST_F(ANodeForFewResources, OpensNoSessionWithMore) {
   (void)open_session({{"a", 1}, {"b", 1}});
-  const auto refused = coordinator().open_session({"test", {{"a", 1}, {"c", 1}, {"d", 1}}});
+  const auto refused = coordinator().sessions().open_session({"test", {{"a", 1}, {"c", 1}, {"d", 1}}});
   ASSERT_FALSE(refused.ok());
   EXPECT_EQ(refused.error().code, Problem::Code::overloaded);
   EXPECT_NE(refused.error().what.find("transactions.resources_max"), std::string::npos);
@@ -60,12 +60,12 @@ class ACoordinatorWithLimits : public NodeCoordinatorTest {
 TEST_F(ACoordinatorWithLimits, CountsWhatEachOfThemRefuses) {
   for (int i = 0; i < 5; ++i) EXPECT_EQ(vote(begin(), "a"), Verdict::taken);
   EXPECT_EQ(vote(begin(), "a"), Verdict::overloaded);
-  EXPECT_EQ(coordinator().enlist({begin(), *txn::BranchName::from("a"), "a", {}, 11}).reason,
+  EXPECT_EQ(coordinator().transactions().enlist({begin(), *txn::BranchName::from("a"), "a", {}, 11}).reason,
             txn::Reason::too_many_open);
   commit(begin());
   EXPECT_EQ(refused("transactions.open_max"), 3);
   (void)open_session();
-  EXPECT_FALSE(coordinator().open_session({"one more", {}}).ok());
+  EXPECT_FALSE(coordinator().sessions().open_session({"one more", {}}).ok());
   EXPECT_EQ(refused("sessions.max"), 1);
   EXPECT_EQ(refused("delivery.backlog_max"), 0);
 }
@@ -74,7 +74,7 @@ TEST_F(ACoordinatorWithLimits, WarnsOnceWhenOneComesNearAndOnceWhenItIsReached) 
   std::vector<std::string> warnings;
   coordinator().on_warning([&](const std::string& words) { warnings.push_back(words); });
   const auto room = [&] {
-    const auto all = coordinator().checks();
+    const auto all = coordinator().status().checks();
     return *std::find_if(all.begin(), all.end(), [](const Check& check) { return check.name == "room"; });
   };
   // Of as many sessions, that none leaves too little.
@@ -84,7 +84,7 @@ TEST_F(ACoordinatorWithLimits, WarnsOnceWhenOneComesNearAndOnceWhenItIsReached) 
     EXPECT_EQ(vote(xid, "a"), Verdict::taken);
     node.pass(100);
   };
-  for (int i = 0; i < 10; ++i) coordinator().close_session(open_session());
+  for (int i = 0; i < 10; ++i) coordinator().sessions().close_session(open_session());
   for (std::uint32_t i = 2; i < 9; ++i) open(i);
   EXPECT_THAT(warnings, ::testing::IsEmpty());
   EXPECT_EQ(room().detail, "no limit is near");
@@ -93,13 +93,13 @@ TEST_F(ACoordinatorWithLimits, WarnsOnceWhenOneComesNearAndOnceWhenItIsReached) 
                             "8 of 10 (transactions.open_max) are in use; beyond that, requests are refused"));
   EXPECT_TRUE(room().ok);
   EXPECT_EQ(room().detail, warnings.at(0));
-  EXPECT_EQ(findings_of(coordinator(), {}).at(0).what, warnings.at(0) + ".");
-  EXPECT_FALSE(findings_of(coordinator(), {}).at(0).critical);
+  EXPECT_EQ(findings_of(coordinator().status(), {}).at(0).what, warnings.at(0) + ".");
+  EXPECT_FALSE(findings_of(coordinator().status(), {}).at(0).critical);
   open(10);
   open(11);
   EXPECT_EQ(warnings.size(), 2u);
   EXPECT_FALSE(room().ok);
-  EXPECT_TRUE(findings_of(coordinator(), {}).at(0).critical);
+  EXPECT_TRUE(findings_of(coordinator().status(), {}).at(0).critical);
   EXPECT_EQ(room().detail,
             "transactions.open_max is reached: 10 are in use, and requests that need more are refused");
 }

@@ -34,9 +34,14 @@ void Client::ask(NodeId to, Time patience, Request<T> request, std::function<voi
     if (host == nullptr) return;
     host->call([host, request, reply = std::move(reply)](node::Node&) {
       auto& coordinator = dynamic_cast<CellProgram&>(host->program()).coordinator();
-      request(coordinator, [&coordinator, reply](T value) {
+      const auto respond = [&coordinator, reply](T value) {
         reply({std::move(value), node_at(coordinator.leader().client), coordinator.is_leading()});
-      });
+      };
+      // The simulator bypasses the API layer. Of its calls, those that can return a Problem are `leader_only`.
+      if constexpr (std::is_convertible_v<Failure<Problem>, T>) {
+        if (!coordinator.is_leading()) return respond(Failure{coordinator.not_leading()});
+      }
+      request(coordinator, respond);
     });
   };
   call<Told>(to, patience, at_node, [this, to, done = std::move(done)](std::optional<Told> told) {
@@ -75,7 +80,7 @@ void Client::vote(const txn::Vote& vote, Answered done) {
   ask_about(
       to, habits_.patience,
       [this, to, vote](NodeCoordinator& coordinator, const std::function<void(txn::Answer)>& reply) {
-        const txn::Answer answer = coordinator.vote(vote);
+        const txn::Answer answer = coordinator.transactions().vote(vote);
         checker_.told(to, vote.xid, vote.preparation, answer);
         reply(answer);
       },
@@ -87,7 +92,7 @@ void Client::enlist(const txn::Enlistment& enlistment, Answered done) {
   ask_about(
       to, habits_.patience,
       [this, to, enlistment](NodeCoordinator& coordinator, const std::function<void(txn::Answer)>& reply) {
-        const txn::Answer answer = coordinator.enlist(enlistment);
+        const txn::Answer answer = coordinator.transactions().enlist(enlistment);
         checker_.told_enlisting(to, enlistment.xid, answer);
         reply(answer);
       },
@@ -102,7 +107,7 @@ void Client::commit(const services::Commit& commit, Time patience, Answered done
         const bool waits = commit.wait_finished_ms > 0;
         if (coordinator.is_leading() && coordinator.leading()->transactions().is_resuming())
           world_.happened(Rare::commit_before_all_taken_up);
-        coordinator.commit(
+        coordinator.transactions().commit(
             commit, [this, to, waits, xid = commit.xid, reply = std::move(reply)](const txn::Answer& answer) {
               checker_.told(to, xid, std::nullopt, answer);
               if (waits && answer == txn::Answer{txn::Verdict::committed}) checker_.told_all_done(to, xid);
@@ -117,11 +122,11 @@ void Client::roll_back(const txn::Xid& xid, std::uint32_t wait_ms, Answered done
   ask_about(
       to, habits_.patience,
       [this, to, xid, wait_ms](NodeCoordinator& coordinator, std::function<void(txn::Answer)> reply) {
-        coordinator.rollback({xid, wait_ms},
-                             [this, to, xid, reply = std::move(reply)](const txn::Answer& answer) {
-                               checker_.told(to, xid, std::nullopt, answer);
-                               reply(answer);
-                             });
+        coordinator.transactions().rollback(
+            {xid, wait_ms}, [this, to, xid, reply = std::move(reply)](const txn::Answer& answer) {
+              checker_.told(to, xid, std::nullopt, answer);
+              reply(answer);
+            });
       },
       std::move(done));
 }
@@ -133,7 +138,7 @@ void Client::ask_outcome(NodeId at, const txn::Xid& xid, const std::optional<txn
       [this, at, xid, of, asker](NodeCoordinator& coordinator,
                                  const std::function<void(txn::Answer)>& reply) {
         if (asker == txn::Asker::involved) checker_.asked_involved(xid);
-        const txn::Answer answer = coordinator.outcome(xid, of, asker);
+        const txn::Answer answer = coordinator.transactions().outcome(xid, of, asker);
         checker_.told(at, xid, of, answer);
         reply(answer);
       },
@@ -145,7 +150,7 @@ void Client::begin_transaction(std::uint32_t timeout_s, std::function<void(std::
   ask<Begun>(
       contact(), habits_.patience,
       [timeout_s](NodeCoordinator& coordinator, const std::function<void(Begun)>& reply) {
-        reply(coordinator.begin(timeout_s));
+        reply(coordinator.transactions().begin(timeout_s));
       },
       [done = std::move(done)](const std::optional<Begun>& begun) {
         done(begun && begun->ok() ? std::optional(begun->value().xid) : std::nullopt);
@@ -158,7 +163,9 @@ void Client::report(const std::vector<services::Report>& reports) {
   ask<bool>(
       contact(), habits_.patience,
       [number, reports](NodeCoordinator& coordinator, const std::function<void(bool)>& reply) {
-        for (const services::Report& each : reports) coordinator.report(number, each);
+        if (coordinator.is_leading()) {
+          for (const services::Report& each : reports) coordinator.sessions().report(number, each);
+        }
         reply(true);
       },
       [](const std::optional<bool>&) {});
@@ -182,7 +189,7 @@ void Client::add_step(const sagas::AddStep& step, SagaHeard done) {
   const auto wait_ms = static_cast<std::uint32_t>(2 * habits_.patience / millisecond);
   ask_about_saga(
       [step, wait_ms](NodeCoordinator& coordinator, services::SagaStandsDone reply) {
-        coordinator.add_step(step, wait_ms, std::move(reply));
+        coordinator.sagas().add_step(step, wait_ms, std::move(reply));
       },
       std::move(done));
 }
@@ -190,7 +197,7 @@ void Client::add_step(const sagas::AddStep& step, SagaHeard done) {
 void Client::end_saga(const sagas::SagaId& saga, const std::optional<std::string>& undo, SagaHeard done) {
   ask_about_saga(
       [saga, undo](NodeCoordinator& coordinator, services::SagaStandsDone reply) {
-        coordinator.end_saga(saga, undo, std::move(reply));
+        coordinator.sagas().end_saga(saga, undo, std::move(reply));
       },
       std::move(done));
 }
@@ -219,7 +226,7 @@ void Client::open_session() {
       to, habits_.patience,
       [request = services::OpenSession{name(), serves_, owner_}](NodeCoordinator& coordinator,
                                                                  const std::function<void(Opened)>& reply) {
-        reply(coordinator.open_session(request));
+        reply(coordinator.sessions().open_session(request));
       },
       [this, to](const std::optional<Opened>& opened) {
         if (!opened || !opened->ok()) {
@@ -242,7 +249,7 @@ void Client::poll() {
   ask<Polled>(
       contact(), habits_.poll_wait_ms * millisecond + habits_.patience,
       [this, poll](NodeCoordinator& coordinator, std::function<void(Polled)> reply) {
-        coordinator.poll(poll, [this, reply = std::move(reply)](Polled polled) {
+        coordinator.sessions().poll(poll, [this, reply = std::move(reply)](Polled polled) {
           if (polled.ok()) {
             for (const services::Command& each : polled->commands)
               checker_.commanded(key_of(each), each.action);

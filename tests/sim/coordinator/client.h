@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/service/types/requests.h"
+#include "coordinator/service/types/interfaces.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/coordinator/outcome_checker.h"
 #include "tests/sim/coordinator/process.h"

@@ -6,6 +6,7 @@
 
 namespace vow::sim::coordinator {
 
+using services::LockApi;
 using services::NodeCoordinator;
 
 Locker::Locker(const Surroundings& around, NodeId id, std::string name, const Habits& habits,
@@ -33,14 +34,13 @@ void Locker::crashed() {
 }
 
 template <class Asked, class Answer>
-void Locker::send(void (NodeCoordinator::*call)(const Asked&, services::Done<Answer>), Asked request,
-                  auto done) {
+void Locker::send(void (LockApi::*call)(const Asked&, services::Done<Answer>), Asked request, auto done) {
   using Told = Result<Answer, services::Problem>;
   ask<Told>(
       somebody(), 2 * habits_.patience,
       [call, request, when_sent = locks_.term()](NodeCoordinator& at,
                                                  const std::function<void(Told)>& reply) {
-        (at.*call)(request, [&at, reply, when_sent](Told told) {
+        (at.locks().*call)(request, [&at, reply, when_sent](Told told) {
           if (std::is_same_v<Asked, wire::OfLease> && told.ok())
             LockChecker::check_renewal(when_sent, at.leading()->term());
           reply(std::move(told));
@@ -56,16 +56,15 @@ void Locker::open_lease() {
   wire::OpenLease open;
   open.process = name();
   open.ttl_ms = ttl_ms_ = static_cast<std::int32_t>(random_.between(rounds_left_ ? 3'000 : 200, 4'000));
-  send(&NodeCoordinator::open_lease, open,
-       [this, sent_ms = now_ms()](const std::optional<wire::Lease>& opened) {
-         if (!opened) return after(around(random_, habits_.retry), [this] { begin_round(); });
-         lease_ = opened->lease;
-         until_ms_ = sent_ms + static_cast<std::uint64_t>(ttl_ms_);
-         last_number_ = 0;
-         revoked_.clear();
-         renew(lease_);
-         begin_round();
-       });
+  send(&LockApi::open_lease, open, [this, sent_ms = now_ms()](const std::optional<wire::Lease>& opened) {
+    if (!opened) return after(around(random_, habits_.retry), [this] { begin_round(); });
+    lease_ = opened->lease;
+    until_ms_ = sent_ms + static_cast<std::uint64_t>(ttl_ms_);
+    last_number_ = 0;
+    revoked_.clear();
+    renew(lease_);
+    begin_round();
+  });
 }
 
 void Locker::renew(std::int64_t lease) {
@@ -73,7 +72,7 @@ void Locker::renew(std::int64_t lease) {
   if (!has(lease)) return world_.happened(Rare::lease_lost);
   wire::OfLease request;
   request.lease = lease;
-  send(&NodeCoordinator::renew_lease, request,
+  send(&LockApi::renew_lease, request,
        [this, lease, sent_ms = now_ms()](const std::optional<wire::Lease>& renewed) {
          if (!renewed || !has(lease)) return;
          until_ms_ = std::max(until_ms_, sent_ms + static_cast<std::uint64_t>(ttl_ms_));
@@ -107,33 +106,32 @@ void Locker::meddle() {
     wire::AcquireLock request = draw_request();
     if (random_.chance(0.8)) request.name = fmt::format("t{}", random_.below(4));
     request.__set_xid(to_string(business_.begun.back()));
-    send(&NodeCoordinator::acquire_lock, request, [](const auto&) {});
+    send(&LockApi::acquire_lock, request, [](const auto&) {});
   }
   if (random_.chance(0.05)) {
     wire::RevokeLock revoke;
     revoke.name = fmt::format("l{}", random_.below(3));
-    send(&NodeCoordinator::revoke_lock, revoke, [](const auto&) {});
+    send(&LockApi::revoke_lock, revoke, [](const auto&) {});
   }
 }
 
 void Locker::acquire(const wire::AcquireLock& request) {
-  send(&NodeCoordinator::acquire_lock, request,
-       [this, request](const std::optional<wire::LockAnswer>& answer) {
-         const auto state = answer ? answer->state : wire::LockState::waiting;
-         if (state == wire::LockState::deadlock) world_.happened(Rare::lock_deadlock);
-         if (state == wire::LockState::waiting && has(request.lease) && (rounds_left_ || random_.chance(0.9)))
-           return after(around(random_, habits_.retry / 2), [this, request] { acquire(request); });
-         if (state != wire::LockState::held) {
-           release(request);
-           return end_round();
-         }
-         const auto token = static_cast<std::uint64_t>(answer->token);
-         held_.push_back({request, token, locks_.read(request.name, token)});
-         locks_.check_beliefs();
-         if (held_.size() == 1 && random_.chance(0.3)) return acquire(draw_request());
-         after(around(random_, !rounds_left_ && random_.chance(0.2) ? 3 * second : 100 * millisecond),
-               [this] { end_round(); });
-       });
+  send(&LockApi::acquire_lock, request, [this, request](const std::optional<wire::LockAnswer>& answer) {
+    const auto state = answer ? answer->state : wire::LockState::waiting;
+    if (state == wire::LockState::deadlock) world_.happened(Rare::lock_deadlock);
+    if (state == wire::LockState::waiting && has(request.lease) && (rounds_left_ || random_.chance(0.9)))
+      return after(around(random_, habits_.retry / 2), [this, request] { acquire(request); });
+    if (state != wire::LockState::held) {
+      release(request);
+      return end_round();
+    }
+    const auto token = static_cast<std::uint64_t>(answer->token);
+    held_.push_back({request, token, locks_.read(request.name, token)});
+    locks_.check_beliefs();
+    if (held_.size() == 1 && random_.chance(0.3)) return acquire(draw_request());
+    after(around(random_, !rounds_left_ && random_.chance(0.2) ? 3 * second : 100 * millisecond),
+          [this] { end_round(); });
+  });
 }
 
 void Locker::end_round() {
@@ -150,7 +148,7 @@ void Locker::release(const wire::AcquireLock& request) {
   wire::ReleaseLock asked;
   asked.lease = request.lease;
   asked.number = request.number;
-  send(&NodeCoordinator::release_lock, asked, [this, request](const std::optional<wire::Done>& done) {
+  send(&LockApi::release_lock, asked, [this, request](const std::optional<wire::Done>& done) {
     if (!done) after(around(random_, habits_.retry), [this, request] { release(request); });
   });
 }

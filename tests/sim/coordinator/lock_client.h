@@ -33,8 +33,7 @@ class Locker final : public Client {
 
   // `done` gets none unless a leader has carried out the call.
   template <class Asked, class Answer>
-  void send(void (services::NodeCoordinator::*call)(const Asked&, services::Done<Answer>), Asked request,
-            auto done);
+  void send(void (services::LockApi::*call)(const Asked&, services::Done<Answer>), Asked request, auto done);
   [[nodiscard]] std::uint64_t now_ms() const { return own_clock_.now().monotonic_ms; }
   [[nodiscard]] bool has(std::int64_t lease) const { return lease == lease_ && now_ms() < until_ms_; }
   void open_lease();

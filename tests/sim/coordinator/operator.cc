@@ -44,7 +44,8 @@ void CellOperator::force(Database& database, const BranchKey& key) {
   const bool committed = random_.chance(0.1) ? !is_named : is_named;
   leader->call([this, leader, &database, key, committed](node::Node&) {
     auto& coordinator = dynamic_cast<CellProgram&>(leader->program()).coordinator();
-    coordinator.force(
+    if (!coordinator.is_leading()) return;
+    coordinator.admin().force(
         key.xid, key.preparation.branch, committed, {"the operator", "it cannot finish"},
         [this, &coordinator, &database, key, committed](const Result<void, services::Problem>& done) {
           if (done.ok()) forced(coordinator, database, key, committed);
@@ -74,7 +75,8 @@ void CellOperator::retry_one() {
   const txn::Xid xid = checker_.decisions().rbegin()->first;
   leader->call([this, leader, xid](node::Node&) {
     auto& coordinator = dynamic_cast<CellProgram&>(leader->program()).coordinator();
-    if (coordinator.retry(xid).ok()) world_.happened(Rare::retried_by_operator);
+    if (coordinator.is_leading() && coordinator.admin().retry(xid).ok())
+      world_.happened(Rare::retried_by_operator);
   });
 }
 

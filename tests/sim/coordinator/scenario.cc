@@ -207,7 +207,7 @@ void CellScenario::check_end() {
     services::NodeCoordinator& coordinator = coordinator_of(*host);
     coordinator.check_invariants();
     for (const txn::Xid& xid : business_.begun) {
-      const txn::Answer answer = coordinator.outcome(xid, std::nullopt, txn::Asker::watcher);
+      const txn::Answer answer = coordinator.transactions().outcome(xid, std::nullopt, txn::Asker::watcher);
       checker_.told(host->id(), xid, std::nullopt, answer);
       still_known += answer.verdict == txn::Verdict::committed ? 1 : 0;
       if (coordinator.is_leading() && answer.verdict == txn::Verdict::ask_leader)

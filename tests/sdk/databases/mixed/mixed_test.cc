@@ -279,7 +279,9 @@ TEST_F(MixedTest, SagasAreDoneOrUndoneWhoeverIsKilled) {
   const Buyer last(places_, VOW_TRAVELLER, "rest");
   const auto run = [&](const char* state) {
     bool found = true;
-    cell_.on_loop([&](services::Coordinator& at) { found = !at.sagas({state, "", 1}).empty(); });
+    cell_.on_loop([&](services::Coordinator& at) {
+      found = !at.status().list_sagas({state, "", 1}).empty();
+    });
     return found;
   };
   EXPECT_TRUE(eventually([&] { return !run("running") && !run("compensating"); }));

@@ -1,0 +1,40 @@
+// Serves transaction requests on a node that is not the leader. It responds with outcomes that are final in the
+// replicated state, and redirects all other requests to the leader.
+#pragma once
+
+#include "coordinator/service/context/node_context.h"
+#include "coordinator/service/types/interfaces.h"
+
+namespace vow::services {
+
+class FollowerTxnService final : public TxnApi {
+ public:
+  explicit FollowerTxnService(const NodeContext& local) : local_(local) {}
+
+  Result<Begun, Problem> begin(std::uint32_t) override { return Failure{local_.not_leading()}; }
+  txn::Answer enlist(const txn::Enlistment& enlistment) override {
+    const txn::Answer answer = local_.replicated_outcome(enlistment.xid);
+    // Only the leader may know which enlistments were committed.
+    return answer.verdict == txn::Verdict::committed ? txn::Answer{txn::Verdict::ask_leader} : answer;
+  }
+  txn::Answer vote(const txn::Vote& vote) override {
+    return local_.replicated_outcome(vote.xid, vote.preparation);
+  }
+  void commit(Commit commit, AnswerDone done) override {
+    // Only the leader learns when the branches finish.
+    const txn::Decision* decision = local_.machine().decisions().find(commit.xid);
+    const bool waits = commit.wait_finished_ms > 0 && decision != nullptr && !decision->is_finished();
+    done(waits ? txn::Answer{txn::Verdict::ask_leader} : local_.replicated_outcome(commit.xid));
+  }
+  void rollback(Rollback rollback, AnswerDone done) override {
+    done(local_.replicated_outcome(rollback.xid));
+  }
+  txn::Answer outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of, txn::Asker) override {
+    return local_.replicated_outcome(xid, of);
+  }
+
+ private:
+  const NodeContext& local_;
+};
+
+}  // namespace vow::services
