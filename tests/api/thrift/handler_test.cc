@@ -180,8 +180,8 @@ TEST(Handler, CarriesPollsAndReports) {
     EXPECT_EQ(poll.session, txn::SessionNumber(12));
     EXPECT_EQ(poll.commands_max, 10u);
     EXPECT_EQ(poll.wait_ms, 500u);
-    const services::Command command{
-        txn::Action::rollback, some_xid(3), {*txn::BranchName::from("b"), txn::Nonce(5)}, "db", 4};
+    const services::Command command{txn::Action::rollback, some_xid(3),
+                                    txn::Preparation{*txn::BranchName::from("b"), txn::Nonce(5)}, "db", 4};
     done(services::Polled{1234, Term(5), {command}});
   };
   std::vector<services::Report> reported;

@@ -283,8 +283,8 @@ TEST(Server, SendsOneAnswerHoweverLargeItIs) {
   options.unsent_bytes_max = 10'000;
   Served served(options);
   served.coordinator.on_poll = [](const auto&, const services::PollDone& done) {
-    const services::Command command{
-        txn::Action::commit, some_xid(3), {*txn::BranchName::from("b"), txn::Nonce(5)}, "db", 1};
+    const services::Command command{txn::Action::commit, some_xid(3),
+                                    txn::Preparation{*txn::BranchName::from("b"), txn::Nonce(5)}, "db", 1};
     done(services::Polled{1, Term(1), std::vector<services::Command>(50'000, command)});
   };
   served.start();
