@@ -35,9 +35,10 @@ TEST(Json, HasStructsWithinListsWithinStructs) {
 TEST(Json, LeavesOutWhatIsOptionalAndNotSet) {
   wire::Member member;
   member.node = "1";
-  EXPECT_EQ(to_json(member), R"({"node":"1","role":"","peer":"","client":"","http":""})");
+  EXPECT_EQ(to_json(member), R"({"node":"1","role":"","peer":"","client":"","http":"","name":""})");
   member.__set_active(true);
-  EXPECT_EQ(to_json(member), R"({"node":"1","role":"","peer":"","client":"","http":"","active":true})");
+  EXPECT_EQ(to_json(member),
+            R"({"node":"1","role":"","peer":"","client":"","http":"","active":true,"name":""})");
 }
 
 TEST(Json, HasNumbersThatMayExceedWhatOthersCanReadAsText) {
