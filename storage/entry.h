@@ -1,4 +1,4 @@
-// What the log is made of. To storage an entry's payload is opaque.
+// Log entries and related types. Storage treats payloads as opaque.
 #pragma once
 
 #include <cstdint>
@@ -9,18 +9,18 @@
 
 namespace vow::storage {
 
-// A place in the log. Two logs that hold the same term at the same index are equal up to there.
+// A position in the log. Two logs with the same term at the same index are identical up to that index.
 struct LogPosition {
   Index index;
   Term term;
   bool operator==(const LogPosition&) const = default;
 };
 
-// Written to disk: numbers are never reused.
+// These values are persisted and must never be reused.
 enum class EntryKind : std::uint8_t {
   empty = 1,          // a new leader's first entry
   command = 2,        // for the state machine
-  configuration = 3,  // who the members are
+  configuration = 3,  // a membership change
 };
 
 struct Entry {
@@ -33,14 +33,14 @@ struct Entry {
   bool operator==(const Entry&) const = default;
 };
 
-// What a node must remember to vote at most once in a term.
+// The state that a node must persist to vote at most once per term.
 struct HardState {
   Term term;
-  NodeId vote;  // 0: has not voted in this term
+  NodeId vote;  // 0 if the node has not voted in this term
   bool operator==(const HardState&) const = default;
 };
 
-// Whose store this is. Drawn once, checked at every opening.
+// The owner of a store. Recorded at creation and verified on every open.
 struct Identity {
   CellId cell;
   NodeId node;

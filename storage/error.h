@@ -1,4 +1,4 @@
-// What storage can answer instead of success: one kind for each way the caller can react.
+// Storage errors, classified by how the caller must react.
 #pragma once
 
 #include <cerrno>
@@ -10,29 +10,28 @@
 namespace vow::storage {
 
 enum class Fault : std::uint8_t {
-  no_space,        // no room, or too many open files; nothing was changed: step down, and try the same again
-  failed,          // a write, read or sync failed; what is on the disk is uncertain: stop, do not retry
-  damaged,         // what is on the disk is not what was written: refuse to start, repair from peers
-  wrong_identity,  // the store belongs to another node or cell: refuse to start
-  wrong_version,   // written by a Vow that this one does not understand: refuse to start
-  absent,          // there is no store, or no such snapshot
+  no_space,        // disk full or too many open files; nothing changed: step down and retry
+  failed,          // an I/O error left the disk in an unknown state: stop without retrying
+  damaged,         // the data differs from what was written: do not start, restore from peers
+  wrong_identity,  // the store belongs to another node or cluster: do not start
+  wrong_version,   // written in an unsupported format version: do not start
+  absent,          // the store, file or snapshot does not exist
 };
 
-// Too many files are open, in this process or in the whole system. Like a full disk, this may pass.
+// Returns true if the process or the system is out of file descriptors. Like a full disk, this is transient.
 [[nodiscard]] inline bool lacks_files(int error_number) {
   return error_number == EMFILE || error_number == ENFILE;
 }
 inline constexpr const char* advice_for_files =
-    "as many files are open as may be, connections among them: raise the limit (LimitNOFILE, ulimit -n)";
+    "too many files and connections are open: raise the limit (LimitNOFILE, ulimit -n)";
 
 inline constexpr const char* advice_for_damage =
-    ". Keep the directory. A member of several nodes is replaced by a new one; never start a node from a "
-    "copy of its data: "
-    "`vow explain VOW-1008`";
+    ". Keep the directory. If the cluster has other members, replace this node with a new one; never start a "
+    "node from a copy of its data: `vow explain VOW-1008`";
 
 struct Error {
   Fault fault = Fault::failed;
-  std::string what;  // what failed, where, why, and what to do
+  std::string what;  // the failed operation, its cause and the remedy
 };
 
 template <class T>
@@ -42,8 +41,8 @@ using Result = vow::Result<T, Error>;
   return {Error{fault, std::move(what)}};
 }
 
-// What is on the disk is not what was written there. The store cannot know whether other nodes still have the
-// data: a cell of one node has no others.
+// Returns a Fault::corrupt error. The remedy covers both cases, because the store cannot know whether other
+// nodes have the data.
 [[nodiscard]] inline Failure<Error> damage(const std::string& what) {
   return failure(Fault::damaged, what + advice_for_damage);
 }

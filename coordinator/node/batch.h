@@ -1,4 +1,4 @@
-// Packs the commands of one turn into one entry, so that all decisions of a moment share one record.
+// Packs the commands of one loop iteration into one entry, so that concurrent decisions share a log record.
 #pragma once
 
 #include <span>
@@ -9,11 +9,11 @@
 
 namespace vow::node {
 
-// Each command as a length of four bytes and its bytes.
+// Encodes each command as a four-byte length followed by its bytes.
 [[nodiscard]] Payload pack(std::span<const Payload> commands);
-// The results point into `entry`. It came through a checksummed log: if it is malformed, a check fails.
+// Returns views into `entry`. Entries come from a checksummed log, so a malformed one fails a check.
 [[nodiscard]] std::vector<std::string_view> unpack(std::string_view entry);
-// What a command adds to its entry.
+// Returns the number of bytes that a command adds to its entry.
 [[nodiscard]] inline std::size_t packed_bytes(const Payload& command) { return 4 + command.size(); }
 
 }  // namespace vow::node

@@ -43,12 +43,12 @@ storage::Result<void> bootstrap(storage::SnapshotStore& snapshots, StateMachine&
   if (*latest) {
     return storage::failure(
         Fault::wrong_identity,
-        fmt::format("this disk already holds a snapshot at index {}: it belongs to a node that "
-                    "exists. Start that node, or use an empty directory for a new one",
+        fmt::format("the data directory already contains a snapshot at index {} and belongs to an existing "
+                    "node; start that node, or use an empty directory for a new one",
                     (*latest)->id.at.index.value()));
   }
-  // The first members begin after index 1, and nobody has the entry at index 1. So a node that is added later
-  // with an empty log cannot be brought up from entries alone: it gets their first snapshot.
+  // Initial members start after index 1, and no log contains that entry. A node that joins later with an
+  // empty log therefore cannot catch up from entries alone and must receive a snapshot.
   const bool founds = !configuration.members().empty();
   const LogPosition beginning = founds ? LogPosition{Index(1), Term(1)} : LogPosition{};
   auto writer = snapshots.begin(beginning, raft::encode(configuration));
@@ -71,11 +71,11 @@ storage::Result<raft::Restored> recover(storage::LogStore& log, storage::Snapsho
   auto configuration = raft::decode_configuration(snapshot->configuration);
   if (!configuration) {
     return storage::failure(Fault::damaged,
-                            fmt::format("the snapshot at index {} names no members", at.index.value()));
+                            fmt::format("the snapshot at index {} has an invalid configuration", at.index.value()));
   }
   if (log.base().index > at.index) {
     return storage::damage(fmt::format(
-        "the log begins after index {} but the newest snapshot stands at {}: what lies between is lost",
+        "entries are missing: the log starts after index {} but the latest snapshot is at index {}",
         log.base().index.value(), at.index.value()));
   }
   const auto held = holds(log, at);
@@ -83,8 +83,8 @@ storage::Result<raft::Restored> recover(storage::LogStore& log, storage::Snapsho
   if (!*held && !VOW_INJECTED_BUG(log_not_restarted_after_snapshot)) {
     storage::LogWrite restart;
     restart.restart_at = at;
-    // The snapshot may have reached the disk before the term in which it came did. Then no vote of that term
-    // can have been sent.
+    // The snapshot may have become durable before the term in which it was received. In that case this node
+    // cannot have sent a vote in that term.
     if (log.hard_state().term < at.term) restart.hard_state = storage::HardState{at.term, NodeId()};
     if (auto written = log.write(std::span(&restart, 1)); !written) return Failure{written.error()};
   }

@@ -1,4 +1,4 @@
-// Prepares a new disk, and reads from a disk what a node starts with.
+// Bootstrap of a new disk and recovery at startup.
 #pragma once
 
 #include "coordinator/node/state_machine.h"
@@ -8,16 +8,16 @@
 
 namespace vow::node {
 
-// Writes a first snapshot, of the machine as it is, to a new and empty disk. The first nodes of a cell all
-// begin with the same configuration. A node that joins later begins with an empty one, and learns.
+// Writes the initial snapshot of `machine` to an empty disk. All initial members of a cluster must pass the
+// same configuration. A node that joins later passes an empty one and learns the members from the leader.
 [[nodiscard]] storage::Result<void> bootstrap(storage::SnapshotStore& snapshots, StateMachine& machine,
                                               const raft::Configuration& configuration);
 
-// Loads the newest snapshot into `machine`, brings the log into agreement with it, and reads it.
+// Loads the latest snapshot into `machine`, reconciles the log with it, and reads the log.
 //
-// A crash may have come between installing a received snapshot and restarting the log after it. So a log that
-// does not hold the snapshot's position is restarted there; what it held beyond was never committed. A log
-// that begins after the newest snapshot has lost entries: Fault::damaged.
+// The node may have crashed between installing a received snapshot and restarting the log after it. A log
+// that does not contain the snapshot's position is therefore restarted there; its later entries were never
+// committed. Returns Fault::corrupt if the log starts after the snapshot, because entries are then missing.
 [[nodiscard]] storage::Result<raft::Restored> recover(storage::LogStore& log,
                                                       storage::SnapshotStore& snapshots,
                                                       StateMachine& machine);

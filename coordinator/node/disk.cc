@@ -69,7 +69,7 @@ storage::Result<storage::SnapshotMeta> load_newest(storage::SnapshotStore& store
   auto latest = store.latest();
   if (!latest) return Failure{latest.error()};
   if (!*latest)
-    return storage::failure(Fault::absent, "there is no snapshot: this disk was never given a beginning");
+    return storage::failure(Fault::absent, "no snapshot found: the data directory was never bootstrapped");
   auto reader = store.open((*latest)->id);
   if (!reader) return Failure{reader.error()};
   while (true) {
@@ -78,15 +78,15 @@ storage::Result<storage::SnapshotMeta> load_newest(storage::SnapshotStore& store
     if (!*chunk) return **std::move(latest);
     if (!loader.take(**chunk)) {
       return storage::failure(Fault::damaged,
-                              fmt::format("the snapshot at index {} passes its checksums but holds no "
-                                          "state of this machine: it was written by another program",
+                              fmt::format("the snapshot at index {} has valid checksums but cannot be "
+                                          "decoded: it was written by another program",
                                           (*latest)->id.at.index.value()));
     }
   }
 }
 
 DiskEvent carry_out(std::vector<LogJob>& jobs, storage::LogStore& store) {
-  VOW_CHECK(!jobs.empty(), "nothing to write");
+  VOW_CHECK(!jobs.empty(), "no log jobs to execute");
   std::vector<storage::LogWrite> batch;
   batch.reserve(jobs.size());
   bool empty = true;
@@ -94,7 +94,7 @@ DiskEvent carry_out(std::vector<LogJob>& jobs, storage::LogStore& store) {
     empty = empty && is_empty(job.write);
     batch.push_back(std::move(job.write));
   }
-  // Only barriers: what they wait for was written before.
+  // Empty writes are barriers. The writes that they wait for are already durable.
   const storage::Result<void> written = empty ? storage::Result<void>() : store.write(batch);
   if (written || (VOW_INJECTED_BUG(failed_write_acknowledged) && written.error().fault == Fault::failed)) {
     const LogWritten event{jobs.back().seq};

@@ -1,8 +1,7 @@
-// The port to the disk, and what is asked of it. The loop never waits for a disk: it submits jobs and later
-// gets events.
+// Asynchronous interface to the disk. The event loop never blocks: it submits jobs and later receives events.
 //
-// There are two lanes, and each carries out its jobs in order. In the log lane many jobs share one sync.
-// Snapshot jobs take long, so they have a lane of their own and do not delay the log.
+// Jobs run on two lanes, each in submission order. The log lane batches many jobs into one sync. Snapshot
+// jobs are slow and have their own lane so that they do not delay the log.
 #pragma once
 
 #include <cstdint>
@@ -26,40 +25,40 @@ struct LogJob {
   storage::LogWrite write;
 };
 
-// Write the state machine's state as the newest snapshot.
+// Saves the state machine as the latest snapshot.
 struct SaveSnapshot {
   storage::LogPosition at;
   std::string configuration;
   std::unique_ptr<StateMachine::Frozen> frozen;
-  // The snapshots that are being sent to followers, which are kept for them. None stands for the snapshot
-  // that is the newest before this one.
+  // Snapshots that are being sent to followers and must be retained. nullopt means the snapshot that is the
+  // latest before this job runs.
   std::vector<std::optional<storage::SnapshotId>> sent;
 };
-// Rebuild the state from the newest snapshot.
+// Rebuilds the state machine from the latest snapshot.
 struct LoadSnapshot {
   std::unique_ptr<StateMachine::Loader> loader;
 };
-// Read a piece of a snapshot's file for a follower; of the newest one if `id` is none.
+// Reads a chunk of a snapshot file for a follower. Uses the latest snapshot if `id` is nullopt.
 struct ReadSnapshot {
   NodeId follower;
   std::optional<storage::SnapshotId> id;
   std::uint64_t offset = 0;
 };
-// Store a piece that came from the leader.
+// Stores a chunk received from the leader.
 struct ReceiveSnapshot {
   SnapshotChunk chunk;
 };
 using SnapshotJob = std::variant<SaveSnapshot, LoadSnapshot, ReadSnapshot, ReceiveSnapshot>;
 
-// All log jobs up to this one are durable.
+// All log jobs up to `seq` are durable.
 struct LogWritten {
   raft::PersistSeq seq;
 };
-// There is no room. Nothing was changed; the jobs wait until retry_log().
+// The disk is full. Nothing was written, and the jobs wait for retry_log().
 struct LogRefused {
   std::string what;
 };
-// The node must stop: what is on the disk is uncertain.
+// The state of the disk is unknown, so the node must stop.
 struct DiskFailed {
   storage::Error error;
 };
@@ -67,18 +66,18 @@ struct SnapshotSaved {
   storage::Result<storage::SnapshotMeta> result;
 };
 struct SnapshotLoaded {
-  storage::Result<storage::SnapshotMeta> result;  // fails only with no_space: it could not be opened just now
+  storage::Result<storage::SnapshotMeta> result;  // fails only with the transient Fault::no_space
   std::unique_ptr<StateMachine::Loader> loader;
 };
 struct SnapshotRead {
   NodeId follower;
-  std::optional<storage::SnapshotId> wanted;  // as in the job
+  std::optional<storage::SnapshotId> wanted;  // the `id` of the ReadSnapshot job
   storage::SnapshotId id;
   std::uint64_t offset = 0;
   storage::Result<Payload> bytes;
 };
 struct SnapshotStored {
-  SnapshotChunk chunk;  // without its bytes
+  SnapshotChunk chunk;  // with `bytes` cleared
   storage::Result<storage::Received> result;
 };
 using DiskEvent = std::variant<LogWritten, LogRefused, DiskFailed, SnapshotSaved, SnapshotLoaded,
@@ -89,15 +88,14 @@ class Disk {
   virtual ~Disk() = default;
   virtual void submit(LogJob job) = 0;
   virtual void submit(SnapshotJob job) = 0;
-  // After LogRefused: try again.
+  // Retries the pending log jobs after LogFull.
   virtual void retry_log() = 0;
 };
 
-// What a lane does with its jobs, wherever it runs: on a thread of its own, or in the simulator.
-// Empties `jobs` if they were carried out.
+// Executes the jobs of a lane synchronously, on a disk thread or in the simulator. Clears `jobs` on success.
 [[nodiscard]] DiskEvent carry_out(std::vector<LogJob>& jobs, storage::LogStore& store);
 [[nodiscard]] DiskEvent carry_out(SnapshotJob job, storage::SnapshotStore& store);
-// Feeds the newest snapshot to `loader`.
+// Feeds the latest snapshot to `loader`.
 [[nodiscard]] storage::Result<storage::SnapshotMeta> load_newest(storage::SnapshotStore& store,
                                                                  StateMachine::Loader& loader);
 

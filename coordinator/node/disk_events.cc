@@ -1,4 +1,4 @@
-// What the node does when its disk reports.
+// The node's handling of disk events and snapshots.
 #include <algorithm>
 #include <utility>
 
@@ -10,7 +10,7 @@
 namespace vow::node {
 namespace {
 
-// Pieces of a snapshot that may wait for the disk; the sender repeats what is dropped.
+// Maximum number of snapshot chunks queued for the disk. The sender retransmits dropped chunks.
 constexpr std::size_t chunks_being_stored_max = 4;
 
 }  // namespace
@@ -41,8 +41,7 @@ void Node::on(const LogRefused& event) {
 
 void Node::on(const DiskFailed& event) { stop(event.error); }
 
-// A snapshot is due when enough was applied since the last one. The machine goes on while it is being
-// written.
+// Starts a snapshot if enough has been applied since the last one. Applying continues while it is written.
 void Node::consider_snapshot() {
   const bool due = entries_since_snapshot_ >= options_.snapshot_entries ||
                    bytes_since_snapshot_ >= options_.snapshot_bytes;
@@ -59,7 +58,7 @@ void Node::on(const SnapshotSaved& event) {
   if (!event.result) {
     const bool may_pass = event.result.error().fault == storage::Fault::no_space;
     if (!may_pass || VOW_INJECTED_BUG(stops_without_room)) return stop(event.result.error());
-    // The old snapshot stays, and so does the log after it.
+    // Keep the old snapshot and the log after it, and retry later.
     snapshot_refusal_ = event.result.error().what;
     no_snapshot_for_ticks_ = options_.disk_retry_ticks;
     entries_since_snapshot_ = options_.snapshot_entries;
@@ -72,10 +71,10 @@ void Node::on(const SnapshotSaved& event) {
   raft_.compact(compaction_point(event.result->id));
 }
 
-// A part of the log that the snapshot holds stays for slow followers. Some entries always stay. If a follower
-// is catching up, all entries that it needs stay, unless they are larger than another snapshot would be. A
-// follower that takes so long for a snapshot that more than its size is written meanwhile cannot keep up with
-// the cell anyway.
+// Returns the index up to which to compact. Some entries that the snapshot covers are always retained for
+// slow followers. A follower that is catching up keeps all the entries it needs, unless they are larger than
+// a new snapshot would be. If more than a snapshot's size is appended during one transfer, the follower
+// cannot keep up with the cluster anyway.
 Index Node::compaction_point(const storage::SnapshotId& saved) const {
   const raft::Log& log = raft_.log();
   const Index at = saved.at.index;
@@ -87,7 +86,7 @@ Index Node::compaction_point(const storage::SnapshotId& saved) const {
   return held <= needed ? held : usual;
 }
 
-// The log after this index may still have to be sent to a follower that answers.
+// Returns the lowest index after which a responsive follower may still need entries.
 Index Node::needed_by_followers() const {
   Index needed = applied_.index;
   for (const auto& id : snapshot_sender_.sent()) {
@@ -102,14 +101,14 @@ Index Node::needed_by_followers() const {
 }
 
 void Node::on(SnapshotLoaded event) {
-  VOW_CHECK(loads_ > 0, "a snapshot was loaded that nobody asked for");
+  VOW_CHECK(loads_ > 0, "a snapshot was loaded without a pending request");
   snapshot_refusal_ = event.result ? std::string() : event.result.error().what;
   if (!event.result && loads_ == 1) {
     load_in_ticks_ = options_.disk_retry_ticks;
     return;
   }
   --loads_;
-  if (!event.result) return;  // another load is to come, of the same snapshot or a newer one
+  if (!event.result) return;  // another load of the same or a newer snapshot is pending
   const storage::LogPosition at = event.result->id.at;
   if (at.index > applied_.index) {
     ports_.machine.adopt(std::move(event.loader));
@@ -135,7 +134,7 @@ void Node::on(const SnapshotStored& event) {
   --chunks_being_stored_;
   const SnapshotChunk& chunk = event.chunk;
   if (!event.result) {
-    // If there is no room, the leader's transfer gets no answer and ends. It begins again later.
+    // If the disk is full, send no response. The leader's transfer times out and restarts later.
     if (event.result.error().fault != storage::Fault::no_space) stop(event.result.error());
     return;
   }
@@ -144,7 +143,7 @@ void Node::on(const SnapshotStored& event) {
     const auto configuration = raft::decode_configuration(installed->configuration);
     if (!configuration) {
       return stop(
-          {storage::Fault::damaged, fmt::format("the snapshot at index {} from node {} names no members",
+          {storage::Fault::damaged, fmt::format("the snapshot at index {} from node {} has an invalid configuration",
                                                 installed->id.at.index.value(), chunk.from.value())});
     }
     if (installed->id.at.index > snapshot_.index) snapshot_ = installed->id.at;

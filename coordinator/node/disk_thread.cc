@@ -53,7 +53,7 @@ void DiskThread::retry_log() {
 }
 
 void DiskThread::run_log_lane() {
-  std::vector<LogJob> jobs;  // those refused for lack of room stay here, before all later ones
+  std::vector<LogJob> jobs;  // jobs that hit a full disk stay here, ahead of later jobs
   while (true) {
     {
       std::unique_lock lock(mutex_);
@@ -71,7 +71,7 @@ void DiskThread::run_log_lane() {
       log_refused_ = true;
     }
     report_(std::move(event));
-    if (failed) return;  // what is on the disk is uncertain: nothing more is written
+    if (failed) return;  // the state of the disk is unknown, so stop writing
   }
 }
 

@@ -1,10 +1,9 @@
-// The disk's two lanes, each on a thread of its own.
+// An implementation of Disk with one thread per lane.
 //
-// The log lane takes all waiting jobs and makes them durable with one sync. Meanwhile the next jobs gather.
-// The snapshot lane carries out one job after another. Each lane calls `report` on its own thread, in the
-// order of its jobs.
+// The log lane takes all queued jobs and persists them with one sync, while the next batch accumulates. The
+// snapshot lane runs one job at a time. Each lane calls `report` on its own thread, in job order.
 //
-// The core limits what may be outstanding (limits.h), so both queues are bounded without blocking the loop.
+// Raft limits the outstanding work (limits.h), so both queues are bounded without blocking the event loop.
 #pragma once
 
 #include <atomic>
@@ -23,9 +22,9 @@ class DiskThread final : public Disk {
  public:
   using Report = std::function<void(DiskEvent)>;
 
-  // The stores belong to the lanes until the destructor has returned.
+  // The lanes have exclusive use of the stores until the destructor returns.
   DiskThread(storage::LogStore& log, storage::SnapshotStore& snapshots, Report report);
-  // Finishes the job in hand, drops the rest.
+  // Finishes the running jobs and drops the queued ones.
   ~DiskThread() override;
   DiskThread(const DiskThread&) = delete;
   DiskThread& operator=(const DiskThread&) = delete;
@@ -34,7 +33,7 @@ class DiskThread final : public Disk {
   void submit(SnapshotJob job) override;
   void retry_log() override;
 
-  // How many batches of jobs the log lane has carried out, each with one sync at most. From any thread.
+  // Returns the number of log batches executed, each with at most one sync. Thread-safe.
   [[nodiscard]] std::uint64_t log_syncs() const { return log_syncs_.load(std::memory_order_relaxed); }
 
  private:
@@ -45,12 +44,12 @@ class DiskThread final : public Disk {
   storage::SnapshotStore& snapshots_;
   const Report report_;
 
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the fields below
   std::condition_variable work_for_log_;
   std::condition_variable work_for_snapshots_;
   std::vector<LogJob> log_jobs_;
   std::deque<SnapshotJob> snapshot_jobs_;
-  bool log_refused_ = false;  // no room: wait for retry_log()
+  bool log_refused_ = false;  // set until retry_log() is called
   bool closing_ = false;
 
   std::atomic<std::uint64_t> log_syncs_{0};

@@ -12,7 +12,7 @@ void MemberClocks::now(const Moment& now) {
 }
 
 void MemberClocks::heard(NodeId member, std::uint64_t wall_ms) {
-  // No clock is believed to show the year 100,000.
+  // Clamp implausible readings (beyond the year 100,000) to prevent overflow.
   constexpr std::uint64_t far_ms = std::uint64_t{1} << 52;
   origins_[member] = static_cast<Origin>(std::min(wall_ms, far_ms)) -
                      static_cast<Origin>(std::min(now_.monotonic_ms, far_ms));

@@ -1,9 +1,8 @@
-// What a node knows of the members' wall clocks, and which time it takes for the true one. One machine's
-// clock may be years off, and the times that a leader writes into the log stay there.
+// Derives the cluster time from the members' wall clocks. One machine's clock may be years off, and the
+// timestamps that a leader writes to the log are permanent.
 //
-// Members tell each other their clocks now and then. If the clocks of most voters agree with each other,
-// their time is the true one, whatever this node's own clock shows. If no majority agrees, or too few clocks
-// are known, the node uses its own clock.
+// Members exchange clock readings periodically. If the clocks of a majority of voters agree, they define the
+// cluster time, regardless of the local clock. Otherwise the node uses its local clock.
 #pragma once
 
 #include <cstdint>
@@ -18,30 +17,29 @@ namespace vow::node {
 
 class MemberClocks {
  public:
-  // Clocks agree if they are no further apart than this. A smaller difference is harmless, because
-  // transactions are timed by the clock of one leader.
+  // Maximum difference between clocks that agree. Smaller differences do not matter, because transactions are
+  // timed by a single leader's clock.
   static constexpr std::int64_t apart_ms_max = 60'000;
 
   explicit MemberClocks(NodeId self) : self_(self), origins_{{self, 0}} {}
 
-  // This node's own clocks, as read just now.
+  // Records a current reading of the local clocks.
   void now(const Moment& now);
-  // What a member's wall clock shows about now.
+  // Records a recent reading of a member's wall clock.
   void heard(NodeId member, std::uint64_t wall_ms);
 
-  // Whether enough clocks are known to tell the true time.
+  // Returns true if the clocks of a majority of voters are known.
   [[nodiscard]] bool knows_most(const std::set<NodeId>& voters) const;
-  // Whether the clocks of most voters agree. If not, the node has only its own clock, which may be wrong.
+  // Returns true if a majority of clocks agree. Otherwise the node relies on its own, which may be wrong.
   [[nodiscard]] bool most_agree(const std::set<NodeId>& voters) const { return agreed(voters).has_value(); }
-  // The true time.
+  // Returns the cluster time.
   [[nodiscard]] std::uint64_t wall_ms(const std::set<NodeId>& voters) const;
-  // How far the member's clock is ahead of the true time; nothing if it agrees or is not known.
+  // Returns how far the member's clock is ahead of the cluster time, or nullopt if it agrees or is unknown.
   [[nodiscard]] std::optional<std::int64_t> astray_ms(NodeId member, const std::set<NodeId>& voters) const;
   [[nodiscard]] const Moment& own() const { return now_; }
 
  private:
-  // What a wall clock showed when this machine's monotonic clock was at zero: it only changes when a clock
-  // jumps.
+  // A wall clock's value at local monotonic time zero. It changes only when a clock jumps.
   using Origin = std::int64_t;
 
   [[nodiscard]] static bool agree(Origin a, Origin b);
@@ -50,7 +48,7 @@ class MemberClocks {
 
   NodeId self_;
   Moment now_;
-  std::map<NodeId, Origin> origins_;  // including this node's own
+  std::map<NodeId, Origin> origins_;  // includes this node
 };
 
 }  // namespace vow::node

@@ -32,7 +32,7 @@ void Node::turn() {
   }
 }
 
-// The only place where I/O is ordered; the head of node.h tells the steps.
+// The only function that orders I/O. See node.h for the steps.
 void Node::carry_out(raft::Output output) {
   for (raft::Message& message : output.send) ports_.transport.send(std::move(message));
   if (output.persist) persist(*std::move(output.persist));
@@ -67,9 +67,9 @@ void Node::apply_committed() {
   while (!to_apply_.empty()) {
     const storage::Entry entry = std::move(to_apply_.front());
     to_apply_.pop_front();
-    if (entry.index <= applied_.index) continue;  // the snapshot that was loaded holds it already
+    if (entry.index <= applied_.index) continue;  // covered by the loaded snapshot
     VOW_CHECK(entry.index == applied_.index.next() || VOW_INJECTED_BUG(applies_while_loading),
-              "entry {} after {}", describe(entry.position()), describe(applied_));
+              "entry {} does not follow {}", describe(entry.position()), describe(applied_));
     apply(entry);
   }
 }
@@ -87,7 +87,7 @@ void Node::apply(const storage::Entry& entry) {
     if (proposed.at == entry.position()) {
       waiting = std::move(proposed.done);
     } else {
-      // Another leader's entry has replaced the one proposed here, which can therefore never be committed.
+      // Another leader's entry replaced the local proposal, which therefore can never commit.
       for (const CommandDone& done : proposed.done)
         done({Outcome::refused, {}, {}, raft::Refusal::not_leader});
     }
@@ -117,8 +117,8 @@ void Node::answer_reads() {
 
 void Node::leadership_changed(const raft::Leadership& now) {
   if (now.role != raft::Role::leader) snapshot_sender_.drop_all();
-  if (!now.leader.is_zero()) tell_clock();  // a leader needs the clocks of a majority before it begins
-  // What was proposed in an earlier leadership may be committed by another node, or not.
+  if (!now.leader.is_zero()) tell_clock();  // a new leader needs a majority's clocks before it serves
+  // Proposals of an earlier term may or may not be committed by another leader, so their outcome is unknown.
   while (!proposed_.empty() && (now.role != raft::Role::leader || proposed_.front().at.term != now.term)) {
     const Proposed lost = std::move(proposed_.front());
     proposed_.pop_front();
@@ -152,7 +152,7 @@ void Node::receive(const raft::Message& message) {
 
 void Node::tell_clock() {
   ticks_since_clock_ = 0;
-  if (clocks_.own().wall_ms == 0) return;  // nobody has told this node the time
+  if (clocks_.own().wall_ms == 0) return;  // the local time has not been set yet
   for (const NodeId member : raft_.configuration().members()) {
     if (member != self()) ports_.transport.send(ClockReading{self(), member, clocks_.own().wall_ms});
   }

@@ -1,21 +1,21 @@
-// One node: consensus, its disk, its peers and the replicated state, put together.
+// A cluster node: Raft combined with its disk, its peers and the replicated state machine.
 //
-// Everything happens in turns. Between turns the node is fed: requests, messages, ticks, disk events. turn()
-// then packs the waiting commands into one entry, takes the core's output and carries it out, in carry_out(),
-// the one place where I/O is ordered:
+// The node works in iterations. The caller supplies inputs (requests, messages, ticks and disk events) and
+// then calls process(), which packs the waiting commands into one entry and passes Raft's output to
+// process_output(). That is the only function that orders I/O:
 //
-//   1. send      what may leave now
-//   2. persist   to the log lane; the replies that depend on it are sent when the disk reports it written
-//   3. install   a received snapshot: nothing is applied until the machine is rebuilt from it
-//   4. apply     what is committed, and answer those who proposed it; when leadership is lost, the
-//                outcome of the rest is unknown
-//   5. answer    reads that are confirmed and whose index is applied
+//   1. send      messages that do not depend on a write
+//   2. persist   on the log lane; dependent messages are sent when the write is durable
+//   3. install   a received snapshot; nothing is applied until the state machine has loaded it
+//   4. apply     committed entries and complete their proposals; if leadership was lost, the outcome of
+//                the remaining proposals is unknown
+//   5. serve     confirmed reads whose index is applied
 //   6. transfer  snapshots to followers that need one
 //
-// If the disk has no room, or no more files can be opened, the node steps down and tries again. If the disk
-// fails, the node stops for good: stopped() says why, and nothing is sent or answered from then on.
+// If the disk is full or file descriptors are exhausted, the node steps down and retries. If the disk fails,
+// the node stops permanently: stopped() returns the error, and no further messages or responses are sent.
 //
-// Not thread-safe: it belongs to one loop (runner.h), or to the simulator.
+// Not thread-safe. A node is owned by one event loop (runner.h) or by the simulator.
 #pragma once
 
 #include <cstdint>
@@ -37,32 +37,32 @@ namespace vow::node {
 
 struct Options {
   raft::Options raft;
-  // A snapshot is due when this much was applied since the last one.
+  // A snapshot is taken after this many entries or bytes have been applied since the last one.
   std::uint64_t snapshot_entries = 100'000;
   std::size_t snapshot_bytes = 64u << 20;
-  // Entries that stay in the log although a snapshot holds them, so that slow followers need no snapshot.
+  // Entries retained after a snapshot covers them, so that slow followers can catch up from the log.
   std::uint64_t log_keep_entries = 10'000;
-  // How long the node waits before it tries again after the disk had no room.
+  // Delay before retrying a write that failed because the disk was full.
   std::uint32_t disk_retry_ticks = 10;
-  // A snapshot's chunk that is not acknowledged for this long is sent again; after some tries the transfer
-  // fails.
+  // Timeout for retransmitting an unacknowledged snapshot chunk. The transfer fails after several attempts.
   std::uint32_t transfer_retry_ticks = 10;
 };
 
 enum class Outcome : std::uint8_t {
   done,     // committed and applied
-  refused,  // certainly not done, and it never will be
-  unknown,  // it may have happened, or may yet
+  refused,  // had no effect and never will
+  unknown,  // may have taken effect, or may still do so
 };
 
 struct CommandResult {
   Outcome outcome = Outcome::unknown;
-  std::string answer;                    // done: the state machine's
-  storage::LogPosition at;               // done: where in the log
-  std::optional<raft::Refusal> refusal;  // refused: why
+  std::string answer;                    // if applied, the state machine's response
+  storage::LogPosition at;               // if applied, the position of the entry
+  std::optional<raft::Refusal> refusal;  // set if rejected
 };
 using CommandDone = std::function<void(const CommandResult&)>;
-// Called with a refusal, or, when the state may be read, without one. Read it at once, within the call.
+// Called with nullopt when the state may be read, or else with a reason. The read must happen in the
+// callback.
 using ReadDone = std::function<void(std::optional<raft::Refusal>)>;
 
 class Node {
@@ -75,54 +75,54 @@ class Node {
 
   Node(const Options& options, raft::Restored restored, Ports ports, Random random);
 
-  // What this machine's clocks show. To be called before anything else of a turn.
+  // Sets the local clock readings. Must be called first in each iteration.
   void now(const Moment& now) { clocks_.now(now); }
-  // Inputs. Each does a bounded amount of work, and answers its request before it returns only to refuse it.
+  // Inputs. Each does bounded work and invokes its callback synchronously only to reject the request.
   void tick();
   void receive(const PeerMessage& message);
   void disk_event(DiskEvent event);
   void submit(Payload command, CommandDone done);
   void read(ReadDone done);
-  // Answered once the change has begun to take effect: its first entry is committed.
+  // Completes when the first entry of the change has committed.
   void change_membership(const raft::Membership& wanted, CommandDone done);
   [[nodiscard]] Result<void, raft::Refusal> transfer_leadership(NodeId to);
 
-  // Works until there is nothing left to do but wait.
+  // Processes all pending work.
   void turn();
 
-  // Why the node stopped; none while it runs.
+  // Returns the error that stopped the node, or nullopt while it runs.
   [[nodiscard]] const std::optional<storage::Error>& stopped() const { return stopped_; }
-  // Why the disk accepts no writes at the moment; empty while it does. The node will try again.
+  // Returns the transient error that currently blocks writes, or an empty string. The node keeps retrying.
   [[nodiscard]] const std::string& refusal() const {
     return log_refusal_.empty() ? snapshot_refusal_ : log_refusal_;
   }
   [[nodiscard]] const raft::Raft& raft() const { return raft_; }
   [[nodiscard]] NodeId self() const { return options_.raft.self; }
-  // Whether enough members have told their clocks since this process began.
+  // Returns true if the clocks of a majority of voters have been observed since this process started.
   [[nodiscard]] bool knows_time() const { return clocks_.knows_most(raft_.configuration().voters); }
-  // Whether their clocks agree, so that the true time is certain.
+  // Returns true if a majority of clocks agree, so that wall_ms() is reliable.
   [[nodiscard]] bool is_sure_of_time() const { return clocks_.most_agree(raft_.configuration().voters); }
-  // The true time, as most voters' clocks have it.
+  // Returns the cluster time (member_clocks.h).
   [[nodiscard]] std::uint64_t wall_ms() const { return clocks_.wall_ms(raft_.configuration().voters); }
-  // How far a member's clock is from the true time, if it is known to be wrong.
+  // Returns the offset of a member's clock from the cluster time, if that clock is known to be wrong.
   [[nodiscard]] std::optional<std::int64_t> clock_astray_ms(NodeId member) const {
     return clocks_.astray_ms(member, raft_.configuration().voters);
   }
-  // The last entry whose effect the state machine holds.
+  // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
-  // Where the newest durable snapshot stands.
+  // Returns the position of the latest durable snapshot.
   [[nodiscard]] storage::LogPosition snapshot() const { return snapshot_; }
   void check_invariants() const;
 
  private:
-  // Often enough that a node has heard the others' clocks before it can be elected.
+  // Short enough that a node knows the other members' clocks before it can be elected.
   static constexpr std::uint32_t clock_every_ticks = 5;
 
   struct WaitingCommand {
     Payload command;
     CommandDone done;
   };
-  // One entry that was proposed here, and those who wait for it.
+  // A locally proposed entry and the callbacks of its commands.
   struct Proposed {
     storage::LogPosition at;
     std::vector<CommandDone> done;
@@ -183,15 +183,15 @@ class Node {
   std::deque<HeldReplies> held_replies_;
 
   std::deque<storage::Entry> to_apply_;
-  std::size_t loads_ = 0;            // snapshots being loaded; nothing is applied meanwhile
-  std::uint32_t load_in_ticks_ = 0;  // set after a snapshot could not be opened
+  std::size_t loads_ = 0;            // pending snapshot loads, which suspend applying
+  std::uint32_t load_in_ticks_ = 0;  // delay before retrying a failed load
 
   bool saving_ = false;
   std::uint64_t entries_since_snapshot_ = 0;
   std::size_t bytes_since_snapshot_ = 0;
-  std::uint32_t no_snapshot_for_ticks_ = 0;  // after a snapshot for which there was no room
+  std::uint32_t no_snapshot_for_ticks_ = 0;  // delay before retrying a failed snapshot
   std::size_t chunks_being_stored_ = 0;
-  std::optional<std::uint32_t> refused_for_ticks_;  // set while the disk has no room
+  std::optional<std::uint32_t> refused_for_ticks_;  // set while the disk is full
   std::string log_refusal_;
   std::string snapshot_refusal_;
 };

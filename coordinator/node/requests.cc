@@ -1,4 +1,4 @@
-// Requests to a node from outside: commands, reads, changes of membership and leadership.
+// External requests to a node: commands, reads, membership changes and leadership transfers.
 #include <utility>
 
 #include "coordinator/common/base/limits.h"
@@ -20,7 +20,7 @@ void Node::submit(Payload command, CommandDone done) {
   waiting_commands_.push_back({std::move(command), std::move(done)});
 }
 
-// Proposes all waiting commands, in as few entries as can hold them.
+// Proposes all waiting commands in as few entries as possible.
 void Node::propose_waiting() {
   if (waiting_commands_.empty()) return;
   std::vector<WaitingCommand> waiting = std::exchange(waiting_commands_, {});

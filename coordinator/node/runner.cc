@@ -67,8 +67,7 @@ void Runner::run() {
     tasks.clear();
     if (const auto now = Clock::now(); now >= next_tick) {
       work_.tick(*node_);
-      // A loop that was held up does not make up for the ticks it missed: its peers did not wait longer for
-      // it.
+      // Missed ticks are skipped. A stall of this loop must not count as silence from its peers.
       next_tick = now + options_.tick;
     }
     more = work_.turn(*node_);

@@ -1,8 +1,7 @@
-// The loop: one thread that owns a node, feeds it and lets it take turns.
+// The event loop: one thread that owns a node, supplies its inputs and runs its iterations.
 //
-// Others reach the node by posting tasks. The number of waiting tasks is bounded: when there are too many,
-// post() refuses at once. Reports of the disk and ticks of the clock are never refused, because there are
-// only so many of them.
+// Other threads access the node by posting tasks. The task queue is bounded, and post() fails immediately
+// when it is full. Disk events and ticks are always accepted, because their number is inherently bounded.
 #pragma once
 
 #include <chrono>
@@ -26,12 +25,12 @@ class Runner {
     std::chrono::milliseconds tick{100};
     std::size_t requests_max = 65'536;
   };
-  // What the loop does with the node. Callers that build more on top of the node replace these functions.
+  // The loop's calls into the node. Layers built on top of the node replace them.
   struct Work {
-    // Called before the node gets its inputs.
+    // Called before the node receives its inputs.
     std::function<void(Node&)> wake = [](Node&) {};
     std::function<void(Node&)> tick = [](Node& node) { node.tick(); };
-    // Called after the node has got its inputs. True: there is more to do, even if nothing happens.
+    // Called after the node has received its inputs. Returns true to request another iteration immediately.
     std::function<bool(Node&)> turn = [](Node& node) {
       node.turn();
       return false;
@@ -40,23 +39,21 @@ class Runner {
 
   explicit Runner(const Options& options) : Runner(options, Work{}) {}
   Runner(const Options& options, Work work) : options_(options), work_(std::move(work)) {}
-  // Stops, if stop() was not called.
   ~Runner() { stop(); }
   Runner(const Runner&) = delete;
   Runner& operator=(const Runner&) = delete;
 
-  // Begins to run the node. The node's disk may already have reported to this runner before this call.
+  // Starts the loop. The node's disk may call report() before this call.
   void start(std::unique_ptr<Node> node);
-  // Ends the loop and gives the node up; tasks that still wait are dropped.
+  // Stops the loop and destroys the node. Queued tasks are dropped.
   void stop();
 
-  // Runs `task` on the loop, soon. False if too much waits already, or the loop has ended; then it never
-  // runs.
+  // Schedules `task` on the loop. Returns false and drops the task if the queue is full or the loop stopped.
   [[nodiscard]] bool post(Task task);
-  // Never refused.
+  // Queues a disk event. Never fails.
   void report(DiskEvent event);
 
-  // Why the node stopped by itself; none if it did not.
+  // Returns the error with which the node stopped itself, if any.
   [[nodiscard]] std::optional<storage::Error> stopped() const;
 
  private:
@@ -64,9 +61,9 @@ class Runner {
 
   const Options options_;
   const Work work_;
-  std::unique_ptr<Node> node_;  // used by the loop alone
+  std::unique_ptr<Node> node_;  // accessed only by the loop
 
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the fields below
   std::condition_variable wake_;
   std::vector<Task> tasks_;
   std::vector<DiskEvent> events_;

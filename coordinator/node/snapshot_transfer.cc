@@ -3,7 +3,7 @@
 namespace vow::node {
 namespace {
 constexpr std::uint32_t tries_max = 10;
-// How many different snapshots may be sent at the same time.
+// Maximum number of distinct snapshots in transfer.
 constexpr std::size_t sent_max = 2;
 }  // namespace
 
@@ -13,7 +13,7 @@ ReadSnapshot SnapshotSender::read_again(NodeId follower, Transfer& transfer) {
   return {.follower = follower, .id = transfer.id, .offset = transfer.offset};
 }
 
-// None stands for the newest snapshot. If that could be one too many, the newest of those being sent.
+// Returns nullopt, meaning the latest snapshot, or the newest one in transfer if the limit is reached.
 std::optional<storage::SnapshotId> SnapshotSender::choose() const {
   std::map<Index, storage::SnapshotId> sent;
   for (const auto& [follower, transfer] : transfers_) {
@@ -45,7 +45,7 @@ SnapshotSender::Todo SnapshotSender::read(const SnapshotRead& event) {
   if (!event.bytes.ok()) {
     const bool replaced = event.bytes.error().fault == storage::Fault::absent && transfer.id.has_value();
     if (replaced) {
-      // A newer snapshot took its place: begin again with that one.
+      // A newer snapshot replaced this one. Restart the transfer with it.
       transfer.id.reset();
       transfer.offset = 0;
       todo.read.push_back(read_again(event.follower, transfer));
@@ -72,7 +72,7 @@ SnapshotSender::Todo SnapshotSender::acknowledged(const SnapshotAck& ack) {
     todo.ended.push_back({ack.from, ack.id.at});
     return todo;
   }
-  // The same offset again means an old answer, or a piece that was not stored. The timeout decides which.
+  // An unchanged offset means a stale acknowledgement or a chunk that was not stored. Wait for the timeout.
   if (transfer.reading || ack.offset == transfer.offset) return todo;
   transfer.offset = ack.offset;
   transfer.tries = 0;

@@ -1,15 +1,15 @@
-// Sends snapshots to followers, one piece at a time. A piece that is not acknowledged is read and sent again.
+// Sends snapshots to followers one chunk at a time. An unacknowledged chunk is read and sent again.
 //
-//   wanted ──▶ reading ──read──▶ sending ──acknowledged──▶ reading … ──installed──▶ done
-//                 ▲                 │ │
-//                 └── no answer ────┘ └── no answer for too long ──▶ failed
+//   start ──▶ reading ──on_read──▶ sending ──on_ack──▶ reading … ──installed──▶ done
+//                ▲                   │ │
+//                └───── timeout ─────┘ └── too many timeouts ──▶ failed
 //
-// The follower says where to go on. So a transfer that was interrupted, even by a restart of either side,
-// continues where it stopped, as long as the snapshot is the same.
+// The follower reports the next offset, so an interrupted transfer of the same snapshot resumes, even after
+// either side restarts.
 //
-// A snapshot that is being sent stays on the disk even when newer ones replace it, and so does the log after
-// it. Otherwise a follower that needs more time for a snapshot than the cell needs to make the next one would
-// begin again for ever. Followers share snapshots, so that there are never many (`sent_max`).
+// A snapshot in transfer and the log after it are retained even if newer snapshots are taken. Otherwise a
+// transfer that takes longer than the snapshot interval would restart forever. Followers share snapshots to
+// bound the number retained (`max_snapshots_in_transfer`).
 #pragma once
 
 #include <cstdint>
@@ -28,9 +28,9 @@ class SnapshotSender {
 
   struct Ended {
     NodeId follower;
-    std::optional<storage::LogPosition> installed;  // none: failed
+    std::optional<storage::LogPosition> installed;  // nullopt if the transfer failed
   };
-  // What the caller has to do after a call.
+  // The work that the caller must perform after a call.
   struct Todo {
     std::vector<ReadSnapshot> read;
     std::vector<SnapshotChunk> send;
@@ -41,15 +41,15 @@ class SnapshotSender {
   [[nodiscard]] Todo read(const SnapshotRead& event);
   [[nodiscard]] Todo acknowledged(const SnapshotAck& ack);
   [[nodiscard]] Todo tick();
-  // The snapshots that are being sent. None stands for the newest one, of which nothing has been read yet.
+  // Returns the snapshots in transfer. nullopt means the latest snapshot, before its first chunk is read.
   [[nodiscard]] std::vector<std::optional<storage::SnapshotId>> sent() const;
-  // This node leads no longer.
+  // Abandons all transfers, on loss of leadership.
   void drop_all() { transfers_.clear(); }
 
  private:
   struct Transfer {
     Term term;
-    std::optional<storage::SnapshotId> id;  // none until the first piece is read
+    std::optional<storage::SnapshotId> id;  // nullopt until the first chunk is read
     std::uint64_t offset = 0;
     bool reading = true;
     std::uint32_t ticks = 0;

@@ -1,4 +1,4 @@
-// The port to the other nodes, and what travels through it.
+// Interface for sending messages to other nodes, and the message types.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 namespace vow::node {
 
-// A piece of a snapshot's file, for a follower that needs entries that are compacted away.
+// A chunk of a snapshot file, for a follower that needs compacted entries.
 struct SnapshotChunk {
   NodeId from;
   NodeId to;
@@ -20,7 +20,7 @@ struct SnapshotChunk {
   Payload bytes;
 };
 
-// Says where to go on, or that the whole snapshot is there, checked and durable.
+// The response to a chunk: the next expected offset, or that the snapshot is complete, verified and durable.
 struct SnapshotAck {
   NodeId from;
   NodeId to;
@@ -30,7 +30,7 @@ struct SnapshotAck {
   bool installed = false;
 };
 
-// What the sender's wall clock shows.
+// A reading of the sender's wall clock.
 struct ClockReading {
   NodeId from;
   NodeId to;
@@ -49,9 +49,9 @@ using PeerMessage = std::variant<raft::Message, SnapshotChunk, SnapshotAck, Cloc
 class Transport {
  public:
   virtual ~Transport() = default;
-  // Never blocks. May lose, delay, reorder and duplicate.
+  // Never blocks. The message may be lost, delayed, reordered or duplicated.
   virtual void send(PeerMessage message) = 0;
-  // This node refused a message from that node. A transport that knows the peers can say who it is.
+  // Reports that a message from this peer was rejected, so that the transport can identify the sender.
   virtual void refused(NodeId, raft::Objection) {}
 };
 

@@ -1,4 +1,4 @@
-# What decides is worked on most: one changed line compiles one source.
+# No unity build: editing one source of the core recompiles only that source.
 set(CMAKE_UNITY_BUILD OFF)
 
 vow_library(raft

@@ -1,10 +1,11 @@
-// Which messages a node accepts. Anyone can reach the peer port, a disk can be copied, and a node can be
-// faulty. So a message that no correct member can have sent brings nothing into the log or the term, and no
-// number in a message may break an invariant.
+// Validation of incoming messages. Anyone can reach the peer port, a disk can be cloned, and a node can be
+// faulty. A message that no correct member could have sent must therefore not change the log or the term, and
+// no value in a message may violate an invariant.
 //
-// A node need not know all members. A node that has just joined knows none. A node that was away may not know
-// members that joined meanwhile, and one of those may lead now, or need its vote. So a stranger may lead or
-// ask for votes, but only where no leader is heard. Answers from strangers are never needed.
+// A node may not know all members. A node that has just joined knows none, and one that was offline may have
+// missed the addition of a member that is now the leader or needs its vote. A non-member may therefore act as
+// leader or request votes, but only while this node has no active leader. Responses from non-members are
+// never needed.
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -19,7 +20,7 @@ bool is_from_leader(const Message& m) {
          std::holds_alternative<TimeoutNow>(m.body);
 }
 
-// The highest term that the message could lead this node into.
+// Returns the highest term to which the message could advance this node.
 Term term_in(const Message& m) {
   if (const auto* request = std::get_if<PreVoteRequest>(&m.body))
     return std::max(m.term, request->term_wanted);
@@ -27,7 +28,7 @@ Term term_in(const Message& m) {
   return m.term;
 }
 
-// Terms never fall along a log, and a configuration entry names voters.
+// Returns true if the terms never decrease or exceed the leader's, and every configuration entry has voters.
 bool is_sound(const Append& append, Term leaders) {
   Term before = append.prev.term;
   for (const Entry& entry : append.entries) {
@@ -45,17 +46,16 @@ bool is_sound(const Append& append, Term leaders) {
 const char* to_string(Objection objection) {
   switch (objection) {
     case Objection::stranger:
-      return "its sender is not a member of this cell";
+      return "the sender is not a member of this cluster";
     case Objection::term_out_of_reach:
-      return "its term is further ahead than elections can have led to";
+      return "the term is too high to be the result of elections";
     case Objection::second_leader:
-      return "its sender claims to lead a term that another node leads: two nodes may have one identity";
+      return "the sender claims to lead a term that has another leader: two nodes may have the same ID";
     case Objection::beyond_the_log:
-      return "it speaks of entries or reads that do not exist here: one of the two nodes has lost a part of "
-             "its "
-             "log, or its disk is an old copy";
+      return "the message refers to entries or reads that do not exist on this node: one of the two nodes "
+             "has lost part of its log or is running on an old copy of its disk";
     case Objection::unsound:
-      return "its entries cannot be those of a log";
+      return "the entries do not form a valid log";
   }
   return "?";
 }
@@ -67,7 +67,7 @@ std::optional<Objection> Raft::objection_to(const Message& m) const {
   if (term_in(m).value() > std::min(reach, limits::term_max)) return Objection::term_out_of_reach;
   const bool is_stranger = knows_members && !may_be_member(m.from);
   if (is_stranger && !is_needed_from_stranger(m)) return Objection::stranger;
-  if (m.term < hard_state_.term) return std::nullopt;  // it changes nothing
+  if (m.term < hard_state_.term) return std::nullopt;  // stale, so it has no effect
   if (is_from_leader(m) && m.term == hard_state_.term && is_led_by_another(m.from))
     return Objection::second_leader;
   if (const auto* append = std::get_if<Append>(&m.body); append != nullptr && !is_sound(*append, m.term))
@@ -75,15 +75,15 @@ std::optional<Objection> Raft::objection_to(const Message& m) const {
   return speaks_of_the_unknown(m) ? std::optional(Objection::beyond_the_log) : std::nullopt;
 }
 
-// Whether the node is a member of a configuration that is in force or may yet be.
+// Returns true if the node belongs to a configuration that is, or may still become, effective.
 bool Raft::may_be_member(NodeId node) const {
   return std::any_of(configurations_.begin(), configurations_.end(),
                      [&](const auto& each) { return each.second.is_member(node); });
 }
 
 bool Raft::is_needed_from_stranger(const Message& m) const {
-  if (std::holds_alternative<PreVoteRequest>(m.body)) return true;  // changes nothing
-  // A new member that can get this node's vote has everything that this node has.
+  if (std::holds_alternative<PreVoteRequest>(m.body)) return true;  // has no effect on this node
+  // A new member can win this node's vote only if its log is at least as up to date.
   if (const auto* request = std::get_if<VoteRequest>(&m.body))
     return !hears_a_leader() && log_.is_up_to_date(request->last);
   return is_from_leader(m) && (!hears_a_leader() || leadership().leader == m.from);
@@ -96,7 +96,7 @@ bool Raft::is_led_by_another(NodeId than) const {
 }
 
 bool Raft::speaks_of_the_unknown(const Message& m) const {
-  // A leader never names an index beyond what this node has acknowledged to it.
+  // A leader never sends a commit index beyond the last index that this node acknowledged to it.
   if (const auto* heartbeat = std::get_if<Heartbeat>(&m.body))
     return heartbeat->commit > log_.last().index && !VOW_INJECTED_BUG(heartbeat_commits_unseen);
   const Leader* leader = leading();

@@ -80,8 +80,8 @@ std::optional<Configuration> decode_configuration(std::string_view bytes) {
 
 std::string describe(const Configuration& configuration) {
   std::string text = list_of(configuration.voters);
-  if (configuration.joint()) text += " was " + list_of(configuration.voters_outgoing);
-  if (!configuration.learners.empty()) text += ", learning " + list_of(configuration.learners);
+  if (configuration.joint()) text += " outgoing " + list_of(configuration.voters_outgoing);
+  if (!configuration.learners.empty()) text += ", learners " + list_of(configuration.learners);
   return text;
 }
 

@@ -1,5 +1,5 @@
-// How a node becomes the leader: it asks for pre-votes, stands for election, and counts the votes (sections
-// 5.2, 5.4.1; dissertation, 9.6).
+// Leader election: pre-vote, vote requests and vote counting (Raft paper, sections 5.2 and 5.4.1;
+// dissertation, section 9.6).
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/base/limits.h"
@@ -13,7 +13,7 @@ void Raft::reset_election_timer() {
       random_.between(options_.election_ticks, 2 * std::uint64_t{options_.election_ticks} - 1));
 }
 
-// Makes this node a follower. Within a term its vote stays as it is.
+// Converts to follower. The vote is kept unless the term advances.
 void Raft::become_follower(Term term, NodeId leader) {
   VOW_CHECK(term >= hard_state_.term, "term {} after {}", term.value(), hard_state_.term.value());
   if (term > hard_state_.term) hard_state_ = {term, NodeId()};
@@ -24,10 +24,10 @@ void Raft::become_follower(Term term, NodeId leader) {
   reset_election_timer();
 }
 
-// A node may stand if it is a voter of the newest configuration that is committed here, or of a later one.
-// One node may be alone in having the entry that ends a joint configuration. That node must be able to win
-// even if the entry votes it out (dissertation, 4.2.2): the others, still in the joint configuration, may
-// need its vote, and it cannot vote for them because their logs are shorter.
+// Returns true if this node may start an election. It must be a voter in the latest locally committed
+// configuration or in a later one. A single node may hold the entry that ends a joint configuration, and it
+// must be able to win even if that entry removes it (dissertation, section 4.2.2): the other nodes, still in
+// the joint configuration, may need its vote, which it cannot grant because their logs are shorter.
 bool Raft::may_stand() const {
   if (!writable_ || disk_hangs() || hard_state_.term.value() >= limits::term_max) return false;
   for (std::size_t i = configurations_.size(); i-- > 0;) {
@@ -40,7 +40,7 @@ bool Raft::may_stand() const {
 
 void Raft::campaign() {
   if (!may_stand()) {
-    // This node still forgets the leader that it no longer hears, so that it can vote for another one.
+    // Forget the unresponsive leader anyway, so that this node can vote for another candidate.
     become_follower(hard_state_.term, NodeId());
     return;
   }
@@ -63,8 +63,8 @@ void Raft::become_candidate(bool by_transfer) {
   reset_election_timer();
   for (const NodeId node : configuration().members()) {
     if (node == options_.self || !configuration().is_voter(node)) continue;
-    // The new term must be durable first. A candidate that forgot it could stand in the same term again with
-    // a shorter log, and count votes that were given to its longer log.
+    // The new term must be durable first. A candidate that lost it in a crash could campaign again in the
+    // same term with a shorter log and count votes that were granted to its longer log.
     send_once_durable(node, VoteRequest{.last = log_.last(), .by_transfer = by_transfer});
   }
 }

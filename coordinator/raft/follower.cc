@@ -1,4 +1,4 @@
-// How a follower takes over what the leader of this term has (section 5.3).
+// Log replication on the follower (Raft paper, section 5.3).
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -7,7 +7,7 @@
 
 namespace vow::raft {
 
-// The sender leads this term.
+// Accepts the sender as the leader of the current term.
 void Raft::follow(const Message& m) {
   VOW_CHECK(leading() == nullptr, "nodes {} and {} both lead term {}", options_.self.value(), m.from.value(),
             hard_state_.term.value());
@@ -16,11 +16,11 @@ void Raft::follow(const Message& m) {
 
 void Raft::handle(const Message& m, const Append& append) {
   follow(m);
-  // Do not answer. The leader probes again later, when there may be room.
+  // Drop the append without responding. The leader probes again later, when the disk may have recovered.
   if (!writable_ || log_.disk_lags()) return;
 
   if (append.prev.index < commit_) {
-    // The message is old or repeated. The leader also has everything that is committed here.
+    // The message is stale or a duplicate. The leader's log also contains every entry committed here.
     send_once_durable(m.from, AppendReply{.accepted = true, .index = commit_, .hint = {}});
     return;
   }
@@ -45,10 +45,10 @@ void Raft::take_entries(const Append& append) {
   }
   for (const Entry& entry : append.entries) {
     if (const auto mine = log_.term_at(entry.index)) {
-      // An entry that is already here must not cut off the entries after it, because this message may be
-      // older than those.
+      // An entry that is already present must not truncate the entries after it, which may have arrived in a
+      // newer message.
       if (*mine == entry.term || VOW_INJECTED_BUG(conflict_check_skipped)) continue;
-      VOW_CHECK(entry.index > commit_, "entry {} of node {} contradicts a committed one of term {}",
+      VOW_CHECK(entry.index > commit_, "entry {} of node {} conflicts with a committed entry of term {}",
                 describe(entry.position()), options_.self.value(), mine->value());
       leave_configurations_from(entry.index);
       log_.truncate_from(entry.index);
@@ -56,7 +56,7 @@ void Raft::take_entries(const Append& append) {
     log_.append(entry);
     if (entry.kind == EntryKind::configuration) {
       const auto configuration = decode_configuration(entry.payload.view());
-      VOW_CHECK(configuration.has_value(), "entry {} holds no configuration", describe(entry.position()));
+      VOW_CHECK(configuration.has_value(), "entry {} has an invalid configuration", describe(entry.position()));
       enter_configuration(entry.index, *configuration);
     }
   }
@@ -69,8 +69,8 @@ void Raft::handle(const Message& m, const Heartbeat& heartbeat) {
 }
 
 void Raft::snapshot_received(NodeId from, Term term, LogPosition at, const Configuration& configuration) {
-  if (leading() != nullptr) return;  // a leader already holds everything that is committed
-  // This is right in any term: the snapshot holds only what is committed, and is durable here.
+  if (leading() != nullptr) return;  // a leader already has every committed entry
+  // Safe in any term, because the snapshot contains only committed state and is durable on this node.
   if (at.index > commit_) {
     if (log_.contains(at)) {
       commit_to(at.index);

@@ -1,4 +1,5 @@
-// How a leader appends, replicates, commits and confirms reads (sections 5.3, 5.4; dissertation, 6.4).
+// The leader's side of replication, commitment and reads (Raft paper, sections 5.3 and 5.4; dissertation,
+// section 6.4).
 #include <algorithm>
 #include <utility>
 
@@ -16,7 +17,7 @@ void Raft::become_leader() {
     if (node != options_.self) leader.followers.emplace(node, Progress(log_.last().index));
   }
   leader.first = log_.last().index.next();
-  // When this entry is committed, so is everything that earlier terms left undecided.
+  // Committing this entry also commits all remaining entries of earlier terms.
   append_own(EntryKind::empty, Payload());
 }
 
@@ -47,20 +48,20 @@ void Raft::tick_leader(Leader& leader) {
   if (disk_hangs() && !leader.transfer && !VOW_INJECTED_BUG(hung_disk_leads)) leave_to_working_disk();
 }
 
-// A quorum can commit without the leader's disk. But the leader applies only what is durable on its own disk,
-// so nobody gets an answer. Then another node should lead, unless so many disks hang that no other leader
-// could do better. In that case it is best to change nothing until the disks answer.
+// Transfers leadership away from a stalled disk. A quorum can commit without the leader's disk, but the
+// leader applies only locally durable entries, so clients get no responses. Does nothing if no quorum of
+// healthy disks exists, because no other leader could make progress either.
 void Raft::leave_to_working_disk() {
-  // Disks that hang for the same reason did not all begin to hang at the same moment. So half the time is
-  // enough to distrust a follower's disk.
+  // Disks that stall for a common cause do not all stall at the same moment, so a follower's disk is
+  // considered unhealthy after only half the timeout.
   const auto works = [&](NodeId node) {
     const auto follower = leading()->followers.find(node);
     return follower != leading()->followers.end() && follower->second.is_active() &&
            follower->second.ticks_unanswered() <= options_.write_ticks / 2;
   };
   if (!configuration().is_quorum(works)) return;
-  // Choose at random among the followers that have acknowledged most. A fixed choice could pick a node that
-  // cannot win, again and again.
+  // Choose randomly among the followers with the highest match index. A deterministic choice could repeatedly
+  // pick a node that cannot win.
   std::vector<NodeId> best;
   Index most;
   for (const auto& [node, progress] : leading()->followers) {
@@ -72,8 +73,8 @@ void Raft::leave_to_working_disk() {
   if (!best.empty()) (void)transfer_leadership(best[random_.below(best.size())]);
 }
 
-// Used for regular heartbeats and for rounds of reads. A round does not replace a regular heartbeat, because
-// only regular heartbeats find out whether an append was lost.
+// Sends heartbeats, either periodic ones or those of a read round. A read round does not replace the periodic
+// heartbeat, because only the latter detects lost appends.
 void Raft::heartbeat_to_all() {
   const Leader& leader = *leading();
   for (const auto& [node, progress] : leader.followers) {
@@ -99,7 +100,7 @@ void Raft::append_own(EntryKind kind, Payload payload) {
   log_.append({log_.last().index.next(), hard_state_.term, kind, std::move(payload)});
 }
 
-// Called once per output, so that what was proposed since the last one travels together.
+// Runs once per output, so that all entries proposed since the last output are sent together.
 void Raft::replicate_to_all() {
   Leader& leader = *leading();
   for (auto& [node, progress] : leader.followers) replicate_to(node, progress, false);
@@ -111,7 +112,7 @@ void Raft::replicate_to(NodeId to, Progress& progress, bool even_if_empty) {
     if (progress.next() > log_.last().index && !even_if_empty) return;
     const auto prev_term = log_.term_at(progress.next().prev());
     if (!prev_term) {
-      // A snapshot is too large to be sent to a follower that does not answer.
+      // Snapshots are expensive, so do not send one to an unresponsive follower.
       if (!progress.heard) return;
       progress.begin_snapshot();
       output_.snapshot_wanted.push_back(to);
@@ -146,7 +147,7 @@ void Raft::handle(const Message& m, const AppendReply& reply) {
     return;
   }
   if (progress.acknowledged(reply.index)) maybe_commit();
-  leader = leading();  // committing may have ended this leadership
+  leader = leading();  // the commit may have made this node step down
   if (leader == nullptr) return;
   if (leader->transfer && leader->transfer->to == m.from) hand_over(m.from);
 }
@@ -160,9 +161,9 @@ void Raft::handle(const Message& m, const HeartbeatReply& reply) {
   progress.heard = true;
   progress.version = reply.version;
   progress.round = std::max(progress.round, reply.round);
-  // The follower lacks something. Either that is still on its way, or an append was lost. To find out, send
-  // an append that follows what was sent last: it is rejected if something was lost. Answers to rounds of
-  // reads come too often to do this each time.
+  // The follower is behind: either entries are still in flight or an append was lost. Send an append that
+  // follows the last one sent; the follower rejects it if there is a gap. Responses to read rounds are too
+  // frequent to do this for each of them.
   if (progress.answered_beat() && progress.match() < log_.last().index) replicate_to(m.from, progress, true);
   confirm_reads();
   raise_version();
@@ -178,8 +179,8 @@ void Raft::maybe_commit() {
     return follower == leader.followers.end() ? 0 : follower->second.match().value();
   }));
   if (reached <= commit_) return;
-  // An entry of an earlier term may be on a quorum's disks and still be overwritten (figure 8). It is
-  // committed only when an entry of this term after it is committed.
+  // An entry of an earlier term can be overwritten even though a quorum has stored it (Raft paper, figure 8).
+  // It commits only together with a later entry of the current term.
   if (log_.term_at(reached) != hard_state_.term && !VOW_INJECTED_BUG(commit_by_counting)) return;
   const Index before = commit_;
   commit_to(reached);
@@ -212,7 +213,7 @@ Result<void, Refusal> Raft::read(ReadId id) {
 
 void Raft::confirm_reads() {
   Leader& leader = *leading();
-  // The leader knows what earlier terms committed only once an entry of this term is committed.
+  // The commit index is known to cover all earlier terms only after an entry of this term has committed.
   if (commit_ < leader.first && !VOW_INJECTED_BUG(read_before_own_term)) return;
   const std::uint64_t round = configuration().reached_by_quorum([&](NodeId node) -> std::uint64_t {
     if (node == options_.self) return leader.reads.round();

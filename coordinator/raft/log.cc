@@ -65,7 +65,7 @@ Index Log::compaction_point(Index snapshot, std::uint64_t keep_entries, std::siz
 void Log::append(Entry entry) {
   VOW_CHECK(entry.index == last().index.next(), "entry {} does not follow {}", entry.index.value(),
             last().index.value());
-  VOW_CHECK(entry.term >= last().term, "entry {} of term {} after one of term {}", entry.index.value(),
+  VOW_CHECK(entry.term >= last().term, "entry {} of term {} follows an entry of term {}", entry.index.value(),
             entry.term.value(), last().term.value());
   unwritten_bytes_ += entry.payload.size();
   unpersisted_bytes_ += entry.payload.size();
@@ -73,7 +73,7 @@ void Log::append(Entry entry) {
 }
 
 void Log::truncate_from(Index index) {
-  VOW_CHECK(index > base_.index, "cannot cut at {}, which is compacted up to {}", index.value(),
+  VOW_CHECK(index > base_.index, "cannot truncate at {}: the log is compacted up to {}", index.value(),
             base_.index.value());
   while (last().index >= index) {
     if (last().index > written_) {
@@ -86,7 +86,7 @@ void Log::truncate_from(Index index) {
     unwritten_truncation_ = std::min(index, unwritten_truncation_.value_or(index));
     written_ = index.prev();
   }
-  // Writes on their way may make old entries beyond the cut durable. Memory no longer holds those entries.
+  // In-flight writes may still persist truncated entries, and must not advance `stable_` over them.
   stable_ = std::min(stable_, index.prev());
   if (VOW_INJECTED_BUG(truncation_forgets_writes)) return;
   for (auto& write : outstanding_) write.last = std::min(write.last, index.prev());
@@ -94,7 +94,7 @@ void Log::truncate_from(Index index) {
 
 void Log::compact(LogPosition to) {
   VOW_CHECK(contains(to), "cannot compact to {}, which is not in the log", describe(to));
-  VOW_CHECK(to.index <= stable_, "cannot compact to {}: durable up to {} only", describe(to),
+  VOW_CHECK(to.index <= stable_, "cannot compact to {}: the log is durable only up to {}", describe(to),
             stable_.value());
   while (!entries_.empty() && entries_.front().index <= to.index) entries_.pop_front();
   base_ = to;

@@ -1,10 +1,10 @@
-// This node's log in memory: everything after `base`. Compaction limits how much that is.
+// The in-memory log: all entries after `base`. Compaction bounds its size.
 //
 //      base            stable          last
 //   ----|  1 2 3 4 5 6 7 | 8 9 10 11 12 |
-//        durable here     on its way to the disk, or about to be
+//        durable          being written, or not yet submitted
 //
-// Invariants: base <= stable <= last; indices are contiguous; terms never fall.
+// Invariants: base <= stable <= last; indices are contiguous; terms never decrease.
 #pragma once
 
 #include <cstddef>
@@ -19,50 +19,48 @@ namespace vow::raft {
 
 class Log {
  public:
-  // As found on disk, hence durable.
+  // Creates a log from entries that were read from disk and are therefore durable.
   Log(LogPosition base, std::vector<Entry> entries);
 
   [[nodiscard]] LogPosition base() const { return base_; }
   [[nodiscard]] LogPosition last() const { return entries_.empty() ? base_ : entries_.back().position(); }
-  // Up to here, what is in memory is also on disk.
+  // Returns the highest index up to which the disk matches this log.
   [[nodiscard]] Index stable() const { return stable_; }
 
-  // The term of the entry at `index`; none if that is compacted away or not there yet.
+  // Returns the term of the entry at `index`, or nullopt if it is compacted or beyond the end.
   [[nodiscard]] std::optional<Term> term_at(Index index) const;
   [[nodiscard]] bool contains(LogPosition position) const { return term_at(position.index) == position.term; }
   [[nodiscard]] const Entry& at(Index index) const;
-  // Entries from `first` up to and including `last`, until `bytes_max` is reached; at least one if there is
-  // one.
+  // Returns the entries in [first, last] that fit the limits. The first entry may exceed `max_bytes`.
   [[nodiscard]] std::vector<Entry> slice(Index first, Index last, std::size_t bytes_max,
                                          std::size_t entries_max) const;
-  // Whether a log that ends at `other` holds everything that may be committed here (section 5.4.1).
+  // Returns true if a log that ends at `other` is at least as up to date as this one (section 5.4.1).
   [[nodiscard]] bool is_up_to_date(LogPosition other) const;
-  // The last position here whose index and term are both not above those of `other`. A log that holds `other`
-  // may agree with this one up to there.
+  // Returns the last position whose index and term do not exceed those of `other`. A log that contains
+  // `other` can match this one up to that position at most.
   [[nodiscard]] LogPosition possible_agreement(LogPosition other) const;
 
-  // Up to where the log may be compacted when a snapshot holds everything up to `snapshot`. The last entries
-  // that the snapshot holds stay for slow followers: at most `keep_entries` and at most `keep_bytes`.
+  // Returns the index up to which the log may be compacted, given a snapshot at `snapshot`. At most
+  // `keep_entries` entries and `keep_bytes` bytes that the snapshot covers are retained for slow followers.
   [[nodiscard]] Index compaction_point(Index snapshot, std::uint64_t keep_entries,
                                        std::size_t keep_bytes) const;
 
   void append(Entry entry);
-  // Drops `index` and all after it.
+  // Removes `index` and all later entries.
   void truncate_from(Index index);
-  // Drops `to` and all before it. It must be durable.
+  // Removes `to` and all earlier entries. `to` must be durable.
   void compact(LogPosition to);
-  // Drops all entries, because a snapshot has replaced them.
+  // Removes all entries because a snapshot replaced them.
   void restart_at(LogPosition at);
 
-  // What has changed since the last call, to be written to disk as `seq`.
+  // Returns the changes since the last call, which the caller must persist as write `seq`.
   [[nodiscard]] storage::LogWrite take_unwritten(PersistSeq seq);
   [[nodiscard]] bool has_unwritten() const;
-  // All writes up to `seq` are durable.
+  // Marks all writes up to `seq` as durable.
   void persisted(PersistSeq seq);
   [[nodiscard]] bool write_outstanding() const { return !outstanding_.empty(); }
-  // Whether so much is not yet durable that nothing more should be accepted.
+  // Returns true if the backlog of unpersisted writes is too large to accept more entries.
   [[nodiscard]] bool disk_lags() const;
-  // Bytes that are not yet durable.
   [[nodiscard]] std::size_t unpersisted_bytes() const { return unpersisted_bytes_; }
 
   void check_invariants() const;
@@ -70,7 +68,7 @@ class Log {
  private:
   struct Outstanding {
     PersistSeq seq;
-    Index last;  // durable up to here once written; lowered when a truncation overtakes it
+    Index last;  // last index that the write makes durable; lowered by a later truncation
     std::size_t bytes;
   };
 
@@ -79,7 +77,7 @@ class Log {
   LogPosition base_;
   std::deque<Entry> entries_;
   Index stable_;
-  Index written_;  // handed to the disk up to here; >= stable_
+  Index written_;  // last index submitted to the disk; >= stable_
   std::optional<LogPosition> unwritten_restart_;
   std::optional<Index> unwritten_truncation_;
   std::optional<LogPosition> unwritten_compaction_;

@@ -1,10 +1,9 @@
-// How the members change (dissertation, chapter 4), and how leadership is handed over (3.10).
+// Membership changes (Raft dissertation, chapter 4) and leadership transfer (section 3.10).
 //
 //   {old} ──change_membership──▶ {old AND new} ──committed──▶ {new} ──committed──▶ done
 //
-// A leader that is voted out hands over at the end.
-//
-// A change of learners alone needs no joint step: it alters no quorum.
+// A leader that is no longer a voter transfers leadership at the end. A change that affects only learners
+// alters no quorum and skips the joint configuration.
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -15,7 +14,7 @@
 namespace vow::raft {
 
 void Raft::enter_configuration(Index at, const Configuration& configuration) {
-  VOW_CHECK(configurations_.back().first < at, "configuration at {} after one at {}", at.value(),
+  VOW_CHECK(configurations_.back().first < at, "configuration at {} does not follow the previous one at {}", at.value(),
             configurations_.back().first.value());
   configurations_.emplace_back(at, configuration);
   Leader* leader = leading();
@@ -26,10 +25,10 @@ void Raft::enter_configuration(Index at, const Configuration& configuration) {
   }
 }
 
-// The entries from `index` on are about to be cut off, so the configurations in them no longer apply.
+// Discards the configurations at `index` and later, whose entries are about to be truncated.
 void Raft::leave_configurations_from(Index index) {
   while (configurations_.back().first >= index) {
-    VOW_CHECK(configurations_.size() > 1, "the committed configuration at {} would be cut off",
+    VOW_CHECK(configurations_.size() > 1, "cannot truncate the committed configuration at {}",
               configurations_.back().first.value());
     configurations_.pop_back();
   }
@@ -37,7 +36,7 @@ void Raft::leave_configurations_from(Index index) {
 
 const Configuration& Raft::configuration_at(Index index) const {
   VOW_CHECK(configurations_.front().first <= index && index <= handed_out_,
-            "no configuration is known as of {}", index.value());
+            "no configuration is known for index {}", index.value());
   const Configuration* found = nullptr;
   for (const auto& [at, configuration] : configurations_) {
     if (at <= index) found = &configuration;
@@ -49,8 +48,8 @@ std::optional<Refusal> Raft::objection(const Membership& wanted) const {
   const Leader* leader = leading();
   if (leader == nullptr) return Refusal::not_leader;
   if (leader->transfer) return Refusal::transferring;
-  // Two leaders that each append a change without having committed an entry of their term could go separate
-  // ways.
+  // If leaders could append a change before committing an entry of their own term, two of them could create
+  // configurations with disjoint quorums.
   if (commit_ < leader->first && !VOW_INJECTED_BUG(change_before_own_entry)) return Refusal::not_ready;
   const Configuration& now = configuration();
   if (configurations_.back().first > commit_ || now.joint()) return Refusal::change_in_progress;
@@ -90,7 +89,7 @@ void Raft::propose_configuration(const Configuration& configuration) {
   enter_configuration(log_.last().index, configuration);
 }
 
-// Called at the leader after each advance of the commit index.
+// Called on the leader whenever the commit index advances.
 void Raft::continue_membership_change() {
   if (configurations_.back().first > commit_) return;
   if (configuration().joint()) {
@@ -104,8 +103,8 @@ void Raft::continue_membership_change() {
   }
 }
 
-// New record formats may be used once every member understands them. That is a change of configuration too, so
-// that whoever becomes a voter later must understand them (objection()).
+// Enables a new record version once every member supports it. The version is part of the configuration, so
+// that validate_membership() can require future voters to support it.
 void Raft::raise_version() {
   Leader& leader = *leading();
   if (commit_ < leader.first || configurations_.back().first > commit_ || configuration().joint()) return;
@@ -129,7 +128,7 @@ Result<void, Refusal> Raft::transfer_leadership(NodeId to) {
   return {};
 }
 
-// Tells `to` to stand for election as soon as it has all entries.
+// Sends TimeoutNow to the transfer target once it has all entries.
 void Raft::hand_over(NodeId to) {
   Leader& leader = *leading();
   if (leader.transfer->told || leader.followers.at(to).match() < log_.last().index) return;
@@ -137,7 +136,7 @@ void Raft::hand_over(NodeId to) {
   send(to, TimeoutNow{});
 }
 
-// This leader is voted out, and that is committed. The voter that has acknowledged most takes over at once.
+// Steps down in favour of the voter with the highest match index, after this leader's removal has committed.
 void Raft::hand_over_to_best() {
   NodeId best;
   Index most;
@@ -148,7 +147,7 @@ void Raft::hand_over_to_best() {
       most = progress.match();
     }
   }
-  // This tells the new members that the change is committed, and the chosen one to stand for election.
+  // The heartbeat notifies the members that the change has committed.
   heartbeat_to_all();
   if (!best.is_zero()) send(best, TimeoutNow{});
   become_follower(hard_state_.term, NodeId());

@@ -7,13 +7,13 @@ namespace {
 
 struct Describe {
   std::string operator()(const PreVoteRequest& m) const {
-    return fmt::format("pre_vote? wanted={} last={}", m.term_wanted.value(), describe(m.last));
+    return fmt::format("pre_vote request next_term={} last={}", m.term_wanted.value(), describe(m.last));
   }
   std::string operator()(const PreVoteReply& m) const {
-    return fmt::format("pre_vote {} wanted={}", m.granted ? "granted" : "refused", m.term_wanted.value());
+    return fmt::format("pre_vote {} next_term={}", m.granted ? "granted" : "refused", m.term_wanted.value());
   }
   std::string operator()(const VoteRequest& m) const {
-    return fmt::format("vote? last={}{}", describe(m.last), m.by_transfer ? " by_transfer" : "");
+    return fmt::format("vote request last={}{}", describe(m.last), m.by_transfer ? " transfer" : "");
   }
   std::string operator()(const VoteReply& m) const { return m.granted ? "vote granted" : "vote refused"; }
   std::string operator()(const Append& m) const {
@@ -25,14 +25,14 @@ struct Describe {
     return text;
   }
   std::string operator()(const AppendReply& m) const {
-    if (m.accepted) return fmt::format("appended up to {}", m.index.value());
+    if (m.accepted) return fmt::format("append accepted index={}", m.index.value());
     return fmt::format("append rejected prev={} hint={}", m.index.value(), describe(m.hint));
   }
   std::string operator()(const Heartbeat& m) const {
     return fmt::format("heartbeat commit={} round={}", m.commit.value(), m.round);
   }
   std::string operator()(const HeartbeatReply& m) const {
-    return fmt::format("heartbeat heard round={}", m.round);
+    return fmt::format("heartbeat ack round={}", m.round);
   }
   std::string operator()(const TimeoutNow&) const { return "timeout now"; }
 };

@@ -1,4 +1,4 @@
-// The messages between nodes. Every message may be lost, delayed, reordered and duplicated.
+// Raft messages. Any message may be lost, delayed, reordered or duplicated.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@ using storage::EntryKind;
 using storage::HardState;
 using storage::LogPosition;
 
-// "Would you vote for me in `term_wanted`?" Changes nothing at the receiver (dissertation, 9.6).
+// A query whether the receiver would grant a vote in `next_term`. It changes no state (dissertation, 9.6).
 struct PreVoteRequest {
   Term term_wanted;
   LogPosition last;
@@ -28,7 +28,7 @@ struct PreVoteReply {
 
 struct VoteRequest {
   LogPosition last;
-  bool by_transfer = false;  // the leader asked for this election, so do not refuse because it is alive
+  bool by_transfer = false;  // the leader requested this election, so leader stickiness does not apply
 };
 struct VoteReply {
   bool granted = false;
@@ -41,44 +41,44 @@ struct Append {
 };
 struct AppendReply {
   bool accepted = false;
-  Index index;       // accepted: durable here up to this. Rejected: the prev that did not match
-  LogPosition hint;  // rejected: the last position at which the logs may agree
+  Index index;       // if accepted, the last durable matching index; otherwise the rejected `prev`
+  LogPosition hint;  // if rejected, the last position at which the logs may match
 };
 
-// Sent at every heartbeat and for every round of reads.
+// Sent once per heartbeat interval and once per read round.
 struct Heartbeat {
-  Index commit;             // never beyond what the receiver has acknowledged
-  std::uint64_t round = 0;  // of reads
+  Index commit;             // never exceeds the index that the receiver acknowledged
+  std::uint64_t round = 0;  // the current read round
 };
 struct HeartbeatReply {
   std::uint64_t round = 0;
-  std::uint32_t version = 0;  // the newest record format this node understands
+  std::uint32_t version = 0;  // the highest record version that the sender supports
 };
 
-// "Stand for election now": leadership transfer (dissertation, 3.10).
+// An instruction to start an election immediately, for leadership transfer (dissertation, 3.10).
 struct TimeoutNow {};
 
 struct Message {
   NodeId from;
   NodeId to;
-  Term term;  // the sender's
+  Term term;  // the sender's current term
   std::variant<PreVoteRequest, PreVoteReply, VoteRequest, VoteReply, Append, AppendReply, Heartbeat,
                HeartbeatReply, TimeoutNow>
       body;
 };
 
-// Why a message was refused.
+// The reason for rejecting a message.
 enum class Objection : std::uint8_t {
-  stranger,           // the sender is not a member, and this message is not needed from a non-member
-  term_out_of_reach,  // further ahead than elections can have led to
-  // A correct member never sends another member a message with one of these faults.
+  stranger,           // the sender is not a member, and non-members may not send this message
+  term_out_of_reach,  // the term is too high to be the result of elections
+  // The remaining errors never occur between correct members.
   second_leader,
   beyond_the_log,
   unsound,
 };
 [[nodiscard]] const char* to_string(Objection objection);
 
-// One line for traces.
+// Formats a message as one line of a trace.
 [[nodiscard]] std::string describe(const Message& message);
 [[nodiscard]] std::string describe(const LogPosition& position);
 

@@ -1,4 +1,4 @@
-// How a node takes part in its cell.
+// Options and initial state of a Raft node.
 #pragma once
 
 #include <cstdint>
@@ -12,29 +12,29 @@ namespace vow::raft {
 
 struct Options {
   NodeId self;
-  // A follower stands for election after it has heard nothing for this long, or up to twice as long, at
-  // random. A leader that hears nothing from a quorum for this long steps down.
+  // The election timeout. A follower campaigns after a random period of one to two timeouts without contact
+  // from a leader. A leader steps down after one timeout without contact from a quorum.
   std::uint32_t election_ticks = 10;
   std::uint32_t heartbeat_ticks = 1;
-  // A disk hangs if a write waits and none completes for this long. Its node then hands leadership over, and
-  // does not stand for election.
+  // The disk is considered stalled if a write is pending and none completes for this long. The node then
+  // transfers leadership and does not campaign.
   std::uint32_t write_ticks = 40;
-  // A learner may become a voter once it lacks no more entries than this.
+  // Maximum number of entries by which a learner may lag when it is promoted to voter.
   std::uint64_t promotion_lag_max = 1024;
-  // Limits for one append message. A single entry that is larger is sent alone.
+  // Limits for one append message. An entry above the byte limit is sent alone.
   std::size_t append_bytes_max = limits::append_bytes_max;
   std::size_t append_entries_max = limits::append_entries_max;
-  // The newest record format that this program understands (docs/formats/commands.md).
+  // The highest record version that this binary supports (docs/formats/commands.md).
   std::uint32_t version = 1;
 };
 
-// What a node finds on its disk when it starts.
+// The state recovered from disk at startup.
 struct Restored {
   HardState hard_state;
-  // The newest snapshot: what the state machine begins with. Everything up to it is committed.
+  // Position of the latest snapshot, which the state machine starts from. All entries up to it are committed.
   LogPosition snapshot;
   Configuration configuration;  // as of the snapshot
-  // The log may begin before the snapshot's position. It then holds the entry at that position.
+  // The log may start before the snapshot, in which case it contains the entry at the snapshot's position.
   LogPosition log_base;
   std::vector<Entry> entries;
 };

@@ -1,4 +1,4 @@
-// Collects what the caller must do (output.h).
+// Construction of Output (output.h).
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -12,7 +12,7 @@ void Raft::send(NodeId to, decltype(Message::body) body) {
   output_.send.push_back({options_.self, to, hard_state_.term, std::move(body)});
 }
 
-// For votes and acknowledgements: they promise what is in the next write, or in one before it.
+// Queues a vote or acknowledgement until the next write, and therefore all earlier writes, are durable.
 void Raft::send_once_durable(NodeId to, decltype(Message::body) body) {
   if (VOW_INJECTED_BUG(acknowledged_before_fsync) && std::holds_alternative<AppendReply>(body)) {
     send(to, std::move(body));
@@ -23,13 +23,13 @@ void Raft::send_once_durable(NodeId to, decltype(Message::body) body) {
 
 void Raft::commit_to(Index index) {
   if (index <= commit_) return;
-  VOW_CHECK(index <= log_.last().index, "commit {} beyond the last entry {}", index.value(),
+  VOW_CHECK(index <= log_.last().index, "commit index {} is beyond the last entry {}", index.value(),
             log_.last().index.value());
   commit_ = index;
 }
 
 void Raft::persisted(PersistSeq seq) {
-  VOW_CHECK(seq < next_seq_, "write {} was never handed out", seq.value());
+  VOW_CHECK(seq < next_seq_, "write {} was never issued", seq.value());
   persisted_ = std::max(persisted_, seq);
   ticks_without_write_ = 0;
   log_.persisted(seq);
@@ -41,18 +41,18 @@ void Raft::persisted(PersistSeq seq) {
 }
 
 void Raft::compact(Index upto) {
-  VOW_CHECK(upto <= handed_out_, "entry {} was not handed out yet", upto.value());
+  VOW_CHECK(upto <= handed_out_, "cannot compact to entry {}: it has not been delivered", upto.value());
   const auto term = log_.term_at(upto);
-  if (!term || upto == log_.base().index) return;  // done already
+  if (!term || upto == log_.base().index) return;  // already compacted
   log_.compact({upto, *term});
-  // Only the newest of the configurations up to there can still be asked for.
+  // Among the configurations up to `upto`, only the latest can still be queried.
   while (configurations_.size() > 1 && configurations_[1].first <= upto) configurations_.pop_front();
 }
 
 Output Raft::take_output() {
   if (Leader* leader = leading()) {
     if (leader->reads.begin_round()) heartbeat_to_all();
-    confirm_reads();  // a leader without other voters needs no answer
+    confirm_reads();  // a sole voter needs no responses
     replicate_to_all();
   }
   Output output = std::exchange(output_, {});
@@ -70,7 +70,7 @@ Output Raft::take_output() {
     next_seq_ = next_seq_.next();
     output.persist = std::move(persist);
   } else {
-    // What they promise is durable already.
+    // The state that these messages depend on is already durable.
     std::move(then_send_.begin(), then_send_.end(), std::back_inserter(output.send));
     then_send_.clear();
   }

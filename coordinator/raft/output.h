@@ -1,4 +1,4 @@
-// What the consensus core asks its caller to do.
+// The work that the Raft core hands to its caller.
 #pragma once
 
 #include <compare>
@@ -11,12 +11,12 @@
 
 namespace vow::raft {
 
-// Disk writes are numbered. Raft::persisted(n) says that all up to n are durable.
+// Sequence number of a disk write. Raft::persisted(n) reports that all writes up to n are durable.
 using PersistSeq = Number<struct PersistSeqKind>;
 // Chosen by the caller of Raft::read().
 using ReadId = std::uint64_t;
 
-// A write that must become durable, after all earlier ones. The replies that depend on it are part of it, so
+// A write that must become durable after all earlier writes. It carries the messages that depend on it, so
 // that they cannot be sent too early.
 struct Persist {
   PersistSeq seq;
@@ -29,30 +29,30 @@ enum class Role : std::uint8_t { follower, pre_candidate, candidate, leader };
 struct Leadership {
   Role role = Role::follower;
   Term term;
-  NodeId leader;  // 0: not known
+  NodeId leader;  // 0 if unknown
   bool operator==(const Leadership&) const = default;
 };
 
 struct ReadReady {
   ReadId id = 0;
-  Index index;  // the read may be answered once this is applied
+  Index index;  // the read may be served once this index is applied
 };
 
-// Carry it out in the order of declaration; `send` may go first or last.
+// The caller must process the fields in declaration order, except that `send` may come first or last.
 struct Output {
   std::vector<Message> send;
   std::optional<Persist> persist;
-  // A received snapshot has replaced the state: load it before anything below is applied.
+  // A received snapshot replaced the state. It must be loaded before `committed` is applied.
   std::optional<LogPosition> install;
-  // To be applied, in order, each exactly once in the life of a process. Durable here.
+  // Locally durable entries to apply in order. Each is returned exactly once per process lifetime.
   std::vector<Entry> committed;
   std::vector<ReadReady> reads;
-  // These reads were not confirmed, because leadership was lost. They did not happen.
+  // Reads that were not confirmed because leadership was lost.
   std::vector<ReadId> reads_failed;
-  // These followers need entries that are compacted away: send them a snapshot, then call snapshot_sent or
-  // snapshot_failed.
+  // Followers that need compacted entries. The caller sends each a snapshot, then calls snapshot_sent() or
+  // snapshot_failed().
   std::vector<NodeId> snapshot_wanted;
-  // Set when role, term or leader changed.
+  // Set if the role, term or leader changed.
   std::optional<Leadership> leadership;
 
   [[nodiscard]] bool empty() const {

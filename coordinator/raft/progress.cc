@@ -54,7 +54,7 @@ bool Progress::acknowledged(Index index) {
 bool Progress::rejected(Index prev, Index possible_agreement) {
   switch (state_) {
     case State::replicate:
-      // The rejection is older than an acknowledgement that has come since.
+      // Stale: a later acknowledgement has already arrived.
       if (prev <= match_) return false;
       probe_from(match_.next());
       return true;
@@ -107,7 +107,7 @@ void Progress::probe_from(Index next) {
 
 void Progress::check_invariants() const {
   VOW_CHECK(match_ < next_, "match {} next {}", match_.value(), next_.value());
-  VOW_CHECK(state_ == State::replicate || flights_.empty(), "appends in flight outside replicate");
+  VOW_CHECK(state_ == State::replicate || flights_.empty(), "appends in flight outside the replicate state");
   VOW_CHECK(flights_.size() <= limits::flight_messages_max, "{} appends in flight", flights_.size());
 }
 

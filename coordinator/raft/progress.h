@@ -1,19 +1,19 @@
-// What a leader knows of one other member's log.
+// The leader's view of one follower's log.
 //
-//             rejection, or nothing heard
+//                     rejection
 //        ┌───────────────────────────────────┐
 //        ▼           acknowledgement         │
 //     probe ───────────────────────────▶ replicate
 //        │  ▲                                │
-//        │  │ sent, or failed                │ needs what is compacted away
+//        │  │ sent or failed                 │ needs compacted entries
 //        ▼  │                                ▼
 //     snapshot ◀─────────────────────────────┘      (an acknowledgement leads from here to replicate)
 //
-//   probe      next is a guess: one append at a time, until the logs are found to agree
-//   replicate  next is optimistic: appends are pipelined, within bounds
-//   snapshot   a snapshot is on its way: no appends
+//   probe      `next` is a guess; one append at a time is sent until the logs match
+//   replicate  `next` is optimistic; appends are pipelined within a bounded window
+//   snapshot   a snapshot is in flight; no appends are sent
 //
-// Invariant: match < next. `match` never falls: what was acknowledged is durable there.
+// Invariants: match < next, and `match` never decreases, because acknowledged entries are durable.
 #pragma once
 
 #include <cstddef>
@@ -28,50 +28,50 @@ class Progress {
  public:
   enum class State : std::uint8_t { probe, replicate, snapshot };
 
-  // Nothing is known yet: try with the last entry.
+  // Starts by probing at the leader's last entry.
   explicit Progress(Index last) : next_(last.next()) {}
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] Index match() const { return match_; }
   [[nodiscard]] Index next() const { return next_; }
 
-  // Whether another append with entries may be sent now.
+  // Returns true if another append with entries may be sent.
   [[nodiscard]] bool may_send() const;
   void sent(Index last, std::size_t bytes);
 
-  // Durable at the follower up to `index`. True if that is more than was known.
+  // Records that the follower's log is durable up to `index`. Returns true if `match` advanced.
   bool acknowledged(Index index);
-  // True if `next` has gone back. False: the rejection is stale, or the follower has lost data.
+  // Returns true if `next` was decreased, and false if the rejection is stale or the follower lost data.
   bool rejected(Index prev, Index possible_agreement);
-  // Called when a regular heartbeat is sent. Appends that are unacknowledged when it is answered may be lost.
+  // Records a periodic heartbeat. Appends still unacknowledged when its response arrives may have been lost.
   void begin_beat() { beat_unanswered_ = true; }
-  // True for the first answer to a regular heartbeat. A probe that is still unanswered then counts as lost.
+  // Returns true for the first response to a periodic heartbeat, and treats an outstanding probe as lost.
   bool answered_beat();
 
   void tick();
-  // For how long the follower has owed an answer to an append. It acknowledges only what its disk has
-  // written, and that disk may hang.
+  // Returns how long an append has been unacknowledged. The follower acknowledges only durable entries, so a
+  // high value suggests a stalled disk.
   [[nodiscard]] std::uint32_t ticks_unanswered() const { return ticks_unanswered_; }
 
   void begin_snapshot();
-  // The snapshot has arrived. The follower's own acknowledgement may be lost or late.
+  // Records that the snapshot arrived. The follower's own acknowledgement may be lost or late.
   void snapshot_sent(Index at);
   void snapshot_failed();
 
   void check_invariants() const;
 
-  // Whether the follower was heard since the leader's last quorum check, and in the period before that check.
-  // Right after a check nobody has been heard yet, so a follower counts as silent only if it was also silent
-  // in the whole period before.
+  // Whether the follower responded in the current and in the previous quorum-check period. The first flag is
+  // cleared at each check, so a follower is inactive only if it was also silent for the whole previous
+  // period.
   bool heard = false;
   bool heard_before = false;
   [[nodiscard]] bool is_active() const { return heard || heard_before; }
 
-  // The newest round of reads that it has answered.
+  // The latest read round that the follower acknowledged.
   std::uint64_t round = 0;
-  // The newest record format it has announced; 0: not heard yet.
+  // The highest record version that the follower supports, or 0 if unknown.
   std::uint32_t version = 0;
-  // It no longer has what it had acknowledged: its disk was replaced by an older one.
+  // Set if the follower lacks entries that it acknowledged, as when its disk was restored from an old copy.
   bool lost_data = false;
 
  private:

@@ -10,7 +10,7 @@ const char* to_string(Refusal refusal) {
     case Refusal::not_leader:
       return "not the leader";
     case Refusal::transferring:
-      return "leadership is being handed over";
+      return "a leadership transfer is in progress";
     case Refusal::overloaded:
       return "overloaded";
     case Refusal::not_ready:
@@ -20,13 +20,13 @@ const char* to_string(Refusal refusal) {
     case Refusal::learner_behind:
       return "a new voter must first be a learner that has caught up";
     case Refusal::older_program:
-      return "a new voter must understand the records that this cell writes";
+      return "a new voter must support the record version of this cluster";
     case Refusal::invalid:
-      return "no valid membership";
+      return "invalid membership";
     case Refusal::unchanged:
-      return "it is so already";
+      return "the request would change nothing";
     case Refusal::unknown_node:
-      return "not a voter of this cell";
+      return "not a voter of this cluster";
   }
   return "?";
 }
@@ -53,20 +53,20 @@ Raft::Raft(const Options& options, Restored restored, Random random)
       commit_(restored.snapshot.index),
       handed_out_(restored.snapshot.index),
       written_hard_state_(restored.hard_state) {
-  VOW_CHECK(!options_.self.is_zero(), "a node needs an id");
-  VOW_CHECK(log_.contains(restored.snapshot), "the log {}..{} does not hold the snapshot's position {}",
+  VOW_CHECK(!options_.self.is_zero(), "the node ID must not be 0");
+  VOW_CHECK(log_.contains(restored.snapshot), "the log {}..{} does not contain the snapshot position {}",
             describe(log_.base()), describe(log_.last()), describe(restored.snapshot));
   configurations_.emplace_back(restored.snapshot.index, std::move(restored.configuration));
   for (Index i = commit_.next(); i <= log_.last().index; i = i.next()) {
     const Entry& entry = log_.at(i);
     if (entry.kind != EntryKind::configuration) continue;
     auto configuration = decode_configuration(entry.payload.view());
-    VOW_CHECK(configuration.has_value(), "entry {} holds no configuration", describe(entry.position()));
+    VOW_CHECK(configuration.has_value(), "entry {} has an invalid configuration", describe(entry.position()));
     configurations_.emplace_back(i, *std::move(configuration));
   }
   reported_ = leadership();
   reset_election_timer();
-  // The only voter has no leader to wait for, so it stands for election at its first tick.
+  // A sole voter has no leader to wait for, so it campaigns on its first tick.
   if (configuration().is_quorum([&](NodeId node) { return node == options_.self; }))
     ticks_ = election_timeout_;
 }
@@ -84,7 +84,7 @@ void Raft::tick() {
 std::optional<Objection> Raft::step(const Message& m) {
   VOW_CHECK(m.to == options_.self, "a message for node {} reached node {}", m.to.value(),
             options_.self.value());
-  if (m.from == options_.self) return Objection::second_leader;  // another node uses this node's id
+  if (m.from == options_.self) return Objection::second_leader;  // another node uses this node's ID
   if (const auto objection = objection_to(m)) {
     const bool contradicts =
         *objection == Objection::second_leader || *objection == Objection::beyond_the_log;
@@ -96,12 +96,12 @@ std::optional<Objection> Raft::step(const Message& m) {
   return std::nullopt;
 }
 
-// Whether the message is of this node's term. If its term is higher, this node first enters that term.
+// Advances to the message's term if it is higher. Returns true if the message should be handled.
 bool Raft::settle_term(const Message& m) {
   const bool from_leader = std::holds_alternative<Append>(m.body) ||
                            std::holds_alternative<Heartbeat>(m.body) ||
                            std::holds_alternative<TimeoutNow>(m.body);
-  // A pre-vote is about a term that does not exist yet.
+  // A pre-vote refers to a future term and must not advance the current one.
   if (std::holds_alternative<PreVoteRequest>(m.body)) {
     if (VOW_INJECTED_BUG(term_taken_from_pre_vote)) {
       const Term wanted = std::get<PreVoteRequest>(m.body).term_wanted;
@@ -112,8 +112,8 @@ bool Raft::settle_term(const Message& m) {
   if (const auto* reply = std::get_if<PreVoteReply>(&m.body); reply != nullptr && reply->granted) return true;
 
   if (const auto* request = std::get_if<VoteRequest>(&m.body)) {
-    // A node that was cut off, or voted out and does not know it, must not depose a leader that works
-    // (4.2.3).
+    // Leader stickiness: a node that was partitioned, or removed without knowing it, must not depose a
+    // healthy leader (dissertation, section 4.2.3).
     if (!request->by_transfer && hears_a_leader()) return false;
   }
   if (m.term > hard_state_.term) {
@@ -122,16 +122,16 @@ bool Raft::settle_term(const Message& m) {
   }
   if (m.term == hard_state_.term) return true;
 
-  // A leader of an earlier term learns from this answer that it is deposed. That is needed even if this node
-  // only stood for election in vain: otherwise this node would ignore that leader for ever, and the leader
-  // and its followers would ignore this node.
+  // The response makes a leader of an earlier term step down. This is needed even if this node reached its
+  // term through a failed election: otherwise it would ignore that leader forever, while the leader and its
+  // followers ignore this node.
   if (from_leader) send(m.from, AppendReply{.accepted = false, .index = log_.last().index, .hint = {}});
   if (std::holds_alternative<VoteRequest>(m.body)) send(m.from, VoteReply{.granted = false});
   return VOW_INJECTED_BUG(stale_votes_counted) && std::holds_alternative<VoteReply>(m.body);
 }
 
 bool Raft::hears_a_leader() const {
-  if (leading() != nullptr) return true;  // it would have stepped down if no quorum answered it
+  if (leading() != nullptr) return true;  // a leader steps down when it loses contact with a quorum
   const auto* follower = std::get_if<Follower>(&role_);
   return follower != nullptr && !follower->leader.is_zero() && ticks_ < options_.election_ticks;
 }
@@ -177,11 +177,11 @@ Status Raft::status() const {
 void Raft::check_invariants() const {
   log_.check_invariants();
   VOW_CHECK(log_.base().index <= handed_out_ && handed_out_ <= commit_ && commit_ <= log_.last().index,
-            "base {} handed out {} commit {} last {}", log_.base().index.value(), handed_out_.value(),
+            "base {} delivered {} commit {} last {}", log_.base().index.value(), handed_out_.value(),
             commit_.value(), log_.last().index.value());
-  VOW_CHECK(handed_out_ <= log_.stable(), "handed out {}, durable up to {}", handed_out_.value(),
+  VOW_CHECK(handed_out_ <= log_.stable(), "delivered {} but durable only up to {}", handed_out_.value(),
             log_.stable().value());
-  VOW_CHECK(hard_state_.term >= log_.last().term, "term {} with an entry of term {}",
+  VOW_CHECK(hard_state_.term >= log_.last().term, "current term {} is below the last entry's term {}",
             hard_state_.term.value(), log_.last().term.value());
   VOW_CHECK(!configurations_.empty() && configurations_.front().first <= commit_,
             "no committed configuration");
@@ -192,13 +192,13 @@ void Raft::check_invariants() const {
   }
   const Leader* leader = leading();
   if (leader == nullptr) return;
-  VOW_CHECK(log_.last().term == hard_state_.term, "a leader of term {} whose log ends in term {}",
+  VOW_CHECK(log_.last().term == hard_state_.term, "the leader of term {} has a log that ends in term {}",
             hard_state_.term.value(), log_.last().term.value());
   for (const auto& [node, progress] : leader->followers) {
     progress.check_invariants();
     VOW_CHECK(progress.match() <= log_.last().index, "node {} acknowledged {} of {}", node.value(),
               progress.match().value(), log_.last().index.value());
-    VOW_CHECK(configuration().is_member(node), "node {} is followed but no member", node.value());
+    VOW_CHECK(configuration().is_member(node), "node {} has a Progress but is not a member", node.value());
   }
 }
 

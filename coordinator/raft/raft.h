@@ -1,18 +1,16 @@
-// One node's part in consensus. PURE: no I/O, clock, thread or randomness of its own; the same calls give the
-// same outputs, in the product, in tests and in the simulator.
+// The Raft state machine of one node. It is pure: it has no I/O, clock, thread or source of randomness, so
+// the same calls produce the same outputs in the server, the tests and the simulator.
 //
-// Terms
-//   committed  a quorum holds the entry durably, and it or an entry after it is of the leader's own term
-//              (5.4.2). It will never change.
-//   durable    Raft::persisted() has said so. What merely was handed to the disk is not.
-//   quorum     a majority of the voters; while the configuration is joint, of the old voters as well.
+// Definitions:
+//   committed  A quorum has durably stored the entry, and it or a later stored entry is from the leader's
+//              current term (Raft paper, section 5.4.2). A committed entry never changes.
+//   durable    Reported through Raft::persisted(). Submitting a write to the disk is not enough.
+//   quorum     A majority of the voters and, in a joint configuration, also of the outgoing voters.
 //
-// Usage: feed it step(), tick() and requests; then take_output() and carry that out (coordinator/node).
-// Outputs may be taken while earlier writes are still on their way to the disk. So the disks of the leader
-// and of the followers work at the same time.
-//
-// The types keep this safe: votes and acknowledgements can only be produced as part of the write that they
-// depend on (Persist::then_send).
+// Usage: call step(), tick() and the request methods, then process the result of take_output() (see
+// coordinator/node). Output may be taken while earlier writes are in flight, so the leader and its followers
+// write in parallel. This is safe because votes and acknowledgements are attached to the write that they
+// depend on (Persist::send_after).
 //
 // Not thread-safe.
 #pragma once
@@ -36,24 +34,24 @@
 
 namespace vow::raft {
 
-// Why a request was refused. It has had no effect and will have none.
+// The reason for rejecting a request. A rejected request never takes effect.
 enum class Refusal : std::uint8_t {
-  not_leader,          // ask Leadership::leader
-  transferring,        // leadership is on its way to another node: try again soon
-  overloaded,          // too much is still uncommitted: try again later
-  not_ready,           // this leadership has committed nothing yet: try again soon
-  change_in_progress,  // the previous membership change is not finished
+  not_leader,          // retry on Leadership::leader
+  transferring,        // a leadership transfer is in progress; retry soon
+  overloaded,          // too many uncommitted entries or pending reads; retry later
+  not_ready,           // the leader has not committed an entry of its term; retry soon
+  change_in_progress,  // the previous membership change has not finished
   learner_behind,      // a new voter must first be a learner that has caught up
-  older_program,       // a new voter must understand the records that this cell writes
-  invalid,             // no voters, a node both voter and learner, or too many members
-  unchanged,           // this is already the case
-  unknown_node,        // not a voter of this cell
+  older_program,       // a new voter must support the cluster's record version
+  invalid,             // no voters, a node that is both voter and learner, or too many members
+  unchanged,           // the request would change nothing
+  unknown_node,        // the node is not a voter of this cluster
 };
 [[nodiscard]] const char* to_string(Refusal refusal);
 
 [[nodiscard]] const char* to_string(Role role);
 
-// What a node reports about itself and its followers.
+// The leader's view of one follower, for status reports.
 struct FollowerStatus {
   NodeId node;
   Progress::State state = Progress::State::probe;
@@ -61,11 +59,11 @@ struct FollowerStatus {
   Index next;
   bool active = false;
   bool lost_data = false;
-  std::uint32_t version = 0;  // the newest record format that it understands; 0: not heard yet
+  std::uint32_t version = 0;  // the highest supported record version, or 0 if unknown
 };
 struct Status {
   Leadership leadership;
-  bool ready = false;  // leads, and has committed an entry of its own term
+  bool ready = false;  // true on a leader that has committed an entry of its own term
   Index commit;
   LogPosition base;
   LogPosition last;
@@ -80,37 +78,37 @@ class Raft {
  public:
   Raft(const Options& options, Restored restored, Random random);
 
-  // One tick of time has passed. The caller chooses how long a tick is; timeouts are counted in ticks.
+  // Advances logical time by one tick. All timeouts are counted in ticks, whose length the caller chooses.
   void tick();
-  // A message from a peer. A refused message changes nothing, with one exception: a leader steps down when a
-  // member contradicts it, and an election finds out who has the whole log.
+  // Processes a message from a peer. Returns an error if the message is rejected. A rejected message has no
+  // effect, except that a leader steps down if a member contradicts it, so that an election can determine
+  // which node has the complete log.
   std::optional<Objection> step(const Message& message);
 
-  // Appends commands to the log. Output::committed later tells their outcome: they are committed if the entry
-  // at the returned index has the returned term, and never will be if it has another term. Until then the
-  // outcome is unknown.
+  // Appends commands to the log and returns the position of the first. The outcome is unknown until
+  // Output::committed contains that index: the command committed if the entry has the returned term, and can
+  // never commit otherwise.
   [[nodiscard]] Result<LogPosition, Refusal> propose(std::vector<Payload> commands);
-  // Answered by Output::reads or Output::reads_failed.
+  // Requests a linearizable read. The result appears in Output::reads or Output::reads_failed.
   [[nodiscard]] Result<void, Refusal> read(ReadId id);
-  // When the returned entry is committed, the change has begun. It is finished when the configuration is no
-  // longer joint.
+  // Proposes a membership change. The change has started once the returned entry commits, and is complete
+  // once the configuration is no longer joint.
   [[nodiscard]] Result<LogPosition, Refusal> change_membership(const Membership& wanted);
   [[nodiscard]] Result<void, Refusal> transfer_leadership(NodeId to);
 
-  // All writes up to this one are durable.
+  // Reports that all writes up to `seq` are durable.
   void persisted(PersistSeq seq);
-  // False: the disk has no room for writes. The node then steps down and accepts nothing more until there is
-  // room again.
+  // Reports whether the disk has space. While it does not, the node steps down and accepts no entries.
   void set_writable(bool writable);
   [[nodiscard]] bool is_writable() const { return writable_; }
-  // Whether a write waits and the disk has completed none for longer than allowed.
+  // Returns true if a write is pending and none has completed within the write timeout.
   [[nodiscard]] bool disk_hangs() const { return ticks_without_write_ >= options_.write_ticks; }
-  // For how long the disk has completed no write; 0 while no write waits.
+  // Returns the number of ticks since the last write completed, or 0 if no write is pending.
   [[nodiscard]] std::uint32_t ticks_without_write() const { return ticks_without_write_; }
-  // Drops the log up to here, because a durable snapshot holds it. All of it must have been handed out.
+  // Discards the entries up to `upto`, which must have been delivered and be covered by a durable snapshot.
   void compact(Index upto);
-  // A snapshot from the leader of `term` is received and durable. Output::install follows if this node does
-  // not hold its entries yet.
+  // Reports that a snapshot from the leader of `term` is durable. Sets Output::install unless the log already
+  // contains the snapshot's entries.
   void snapshot_received(NodeId from, Term term, LogPosition at, const Configuration& configuration);
   void snapshot_sent(NodeId to, Index at);
   void snapshot_failed(NodeId to);
@@ -122,7 +120,7 @@ class Raft {
   [[nodiscard]] Term term() const { return hard_state_.term; }
   [[nodiscard]] Index commit() const { return commit_; }
   [[nodiscard]] const Configuration& configuration() const { return configurations_.back().second; }
-  // The configuration as of `index`, for a snapshot at `index`. The index must have been handed out.
+  // Returns the configuration as of `index`, for a snapshot. The entry at `index` must have been delivered.
   [[nodiscard]] const Configuration& configuration_at(Index index) const;
   [[nodiscard]] const Log& log() const { return log_; }
   void check_invariants() const;
@@ -198,22 +196,22 @@ class Raft {
   HardState hard_state_;
   Log log_;
   Index commit_;
-  Index handed_out_;  // take_output() has returned the committed entries up to here
+  Index handed_out_;  // last committed index that take_output() has returned
   std::variant<Follower, PreCandidate, Candidate, Leader> role_ = Follower{};
-  // By the index of the entry, rising; the last is in force. The first is as of a committed index.
+  // Ordered by entry index. The last configuration is in effect, and the first is committed.
   std::deque<std::pair<Index, Configuration>> configurations_;
   bool writable_ = true;
   std::uint32_t ticks_without_write_ = 0;
 
-  std::uint32_t ticks_ = 0;  // since a leader was heard of, or an election began
+  std::uint32_t ticks_ = 0;  // since the last contact with a leader or the start of an election
   std::uint32_t election_timeout_ = 0;
 
-  // What the next output will hold.
+  // State for the next output.
   PersistSeq next_seq_{1};
   PersistSeq persisted_;
   HardState written_hard_state_;
   Output output_;
-  std::vector<Message> then_send_;  // messages that depend on its write
+  std::vector<Message> then_send_;  // messages that wait for the next write
   Leadership reported_;
 };
 

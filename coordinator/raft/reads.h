@@ -1,7 +1,7 @@
-// Linearizable reads without a log entry (ReadIndex; dissertation, 6.4). A read is answered from the state at
-// the index that was committed when the read came. Before that, a quorum must answer a round of heartbeats
-// that began after the read came. This proves that no later leader had committed anything when it came. Reads
-// that come between two rounds share one.
+// Linearizable reads without a log entry (ReadIndex; Raft dissertation, section 6.4). A read is served at the
+// commit index at the time of its arrival, after a quorum has acknowledged a heartbeat round that started
+// later. This proves that no newer leader had committed anything when the read arrived. Reads that arrive
+// between two rounds share the next one.
 #pragma once
 
 #include <cstdint>
@@ -14,25 +14,25 @@ namespace vow::raft {
 
 class Reads {
  public:
-  // Asked for while everything up to `commit` was committed.
+  // Queues a read that arrived when the commit index was `commit`.
   void add(ReadId id, Index commit) { waiting_.push_back({id, commit, 0}); }
   [[nodiscard]] std::size_t size() const { return waiting_.size(); }
 
-  // Begins a round if a read waits for one. True if heartbeats should carry the new round.
+  // Starts a new round if a read is waiting for one. Returns true if the caller must send heartbeats.
   bool begin_round();
   [[nodiscard]] std::uint64_t round() const { return round_; }
-  // A quorum has answered this round. Returns the reads that waited for it or for an earlier round.
+  // Removes and returns the reads of `round` and earlier rounds. A quorum must have acknowledged `round`.
   [[nodiscard]] std::vector<ReadReady> confirmed(std::uint64_t round);
   [[nodiscard]] std::vector<ReadId> drop_all();
-  // These reads came before an entry of this term was committed. They must see everything up to `first`, the
-  // entry with which this leadership began.
+  // Raises every read index to at least `first`, the leader's first entry. Reads that arrived before that
+  // entry committed must observe all entries up to it.
   void raise_indices(Index first);
 
  private:
   struct Waiting {
     ReadId id;
     Index index;
-    std::uint64_t round;  // 0: none yet
+    std::uint64_t round;  // 0 until a round is assigned
   };
   std::deque<Waiting> waiting_;
   std::uint64_t round_ = 0;

@@ -1,18 +1,17 @@
-// The four roles, each with just what it needs to remember.
+// The four Raft roles and their state.
 //
-//                    nothing heard              a quorum would vote            elected
+//                  election timeout             pre-vote quorum             vote quorum
 //   follower ──────────────────────▶ pre_candidate ─────────────▶ candidate ──────────────▶ leader
-//    ▲  ▲  │     for a while                │                      │                          │
+//    ▲  ▲  │                                │                      │                          │
 //    │  │  └── TimeoutNow (transfer) ───────│─────────────────────▶│                          │
 //    │  └───────────────────────────────────┘                      │                          │
-//    │        a leader or a higher term is heard of                │                          │
+//    │        message from a leader or higher term                 │                          │
 //    └─────────────────────────────────────────────────────────────┘                          │
 //    └────────────────────────────────────────────────────────────────────────────────────────┘
-//             a higher term, no quorum heard, disk full, or voted out
+//             higher term, lost quorum, disk full, or no longer a voter
 //
-// A pre_candidate and a candidate that fail begin again as pre_candidate after a random time. A node stands
-// for election if it is a voter of a configuration that may be in force: the newest committed one, or any
-// after it.
+// A pre_candidate or candidate that does not win retries as pre_candidate after a random timeout. A node
+// campaigns only if it is a voter in the latest committed configuration or a later one.
 #pragma once
 
 #include <map>
@@ -25,33 +24,33 @@
 namespace vow::raft {
 
 struct Follower {
-  NodeId leader;  // 0: not known
+  NodeId leader;  // 0 if unknown
 };
 
-// Asks whether an election could be won, without disturbing anyone's term.
+// A node that checks whether it could win an election, without changing any node's term.
 struct PreCandidate {
   std::map<NodeId, bool> votes;
 };
 
-// Has begun a new term and voted for itself.
+// A node that has started a new term and voted for itself.
 struct Candidate {
   std::map<NodeId, bool> votes;
-  // Its own vote counts once this write is durable.
+  // The candidate's own vote counts once this write is durable.
   PersistSeq own_vote;
 };
 
 struct Transfer {
   NodeId to;
   std::uint32_t ticks = 0;
-  bool told = false;  // it has been asked to stand for election
+  bool told = false;  // whether TimeoutNow was sent to the target
 };
 
 struct Leader {
   std::map<NodeId, Progress> followers;  // all other members
   Reads reads;
   std::optional<Transfer> transfer;
-  // The empty entry with which this leadership began. Until it is committed, the leader does not know what
-  // earlier terms have committed.
+  // Index of the empty entry that starts this leader's term. Until it commits, the leader does not know which
+  // entries of earlier terms are committed.
   Index first;
   std::size_t uncommitted_bytes = 0;
   std::uint32_t ticks_since_heartbeat = 0;

@@ -1,9 +1,9 @@
-// The file system as storage sees it: a port, so that the same stores run on a real disk and on one that
-// loses power, tears pages, fills up and flips bits on purpose.
+// The file system interface of storage. It lets the same stores run on a real disk and on a test disk that
+// simulates power loss, torn pages, lack of space and bit flips.
 //
-// The port promises only the least durability that POSIX allows: written bytes survive power loss only after
-// File::sync() on that file; a created, renamed or removed name only after sync_directory(). Without them any
-// 512-byte sector of an unsynced write, and any unsynced name, may be there or not.
+// The interface guarantees only the minimum durability of POSIX. Written data survives power loss only after
+// File::sync(), and a create, rename or remove only after sync_directory(). Until then, each 512-byte sector
+// and each directory change may or may not persist.
 #pragma once
 
 #include <cstdint>
@@ -19,18 +19,18 @@ namespace vow::storage {
 class File {
  public:
   virtual ~File() = default;
-  // Up to `bytes` bytes; fewer only at the end of the file.
+  // Reads `bytes` bytes, or fewer at the end of the file.
   [[nodiscard]] virtual Result<std::string> read(std::uint64_t offset, std::size_t bytes) = 0;
-  // A write that failed, also with Fault::no_space, may have written a part.
+  // A failed write, including one with Fault::no_space, may be partial.
   [[nodiscard]] virtual Result<void> write(std::uint64_t offset, std::string_view bytes) = 0;
   [[nodiscard]] virtual Result<void> truncate(std::uint64_t size) = 0;
   [[nodiscard]] virtual Result<std::uint64_t> size() = 0;
-  // A failed sync leaves unknown which writes are durable, and a second one that succeeds proves nothing. It
-  // is never Fault::no_space.
+  // After a failed sync it is unknown which writes are durable, even if a second sync succeeds. Never returns
+  // Fault::no_space.
   [[nodiscard]] virtual Result<void> sync() = 0;
 };
 
-// One directory and the files in it. Names have no slashes.
+// A directory and its files. Names must not contain slashes.
 class Disk {
  public:
   virtual ~Disk() = default;
@@ -40,7 +40,7 @@ class Disk {
   [[nodiscard]] virtual Result<void> rename(const std::string& from, const std::string& to) = 0;
   [[nodiscard]] virtual Result<void> remove(const std::string& name) = 0;
   [[nodiscard]] virtual Result<void> sync_directory() = 0;
-  // Names, sorted.
+  // Returns the file names in sorted order.
   [[nodiscard]] virtual Result<std::vector<std::string>> list() = 0;
 };
 

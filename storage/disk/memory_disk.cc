@@ -30,7 +30,7 @@ class MemoryFile final : public File {
 };
 
 Failure<Error> is_absent(const std::string& name) {
-  return failure(Fault::absent, "there is no file " + name + " in memory");
+  return failure(Fault::absent, "file " + name + " does not exist on the in-memory disk");
 }
 
 }  // namespace

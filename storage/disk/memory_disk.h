@@ -1,4 +1,4 @@
-// The Disk port in memory: nothing fails, and nothing outlives it. For one thread at a time.
+// An in-memory Disk that never fails and persists nothing. Not thread-safe.
 #pragma once
 
 #include <map>
@@ -12,7 +12,7 @@ namespace vow::storage {
 
 class MemoryDisk final : public Disk {
  public:
-  // An open file can still be used after it is renamed or removed.
+  // An open file remains usable after it is renamed or removed.
   [[nodiscard]] Result<std::unique_ptr<File>> open(const std::string& name, Open how) override;
   [[nodiscard]] Result<bool> exists(const std::string& name) override;
   [[nodiscard]] Result<void> rename(const std::string& from, const std::string& to) override;

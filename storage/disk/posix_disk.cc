@@ -14,11 +14,11 @@
 namespace vow::storage {
 namespace {
 
-constexpr mode_t file_mode = 0600;  // no other user may read decisions and members
+constexpr mode_t file_mode = 0600;  // decisions and membership are private to this user
 constexpr off_t freed_at_once = 1 << 20;
 
-// Freeing the space of a large file all at once keeps the file system's journal busy for tens of
-// milliseconds, and every sync waits for it.
+// Shrinks an unlinked file in steps. Freeing a large file in one operation occupies the file system's journal
+// for tens of milliseconds and delays every sync.
 void free_gradually(int descriptor) {
   struct stat status {};
   const bool has_other_names = ::fstat(descriptor, &status) != 0 || status.st_nlink > 0;
@@ -33,17 +33,17 @@ void free_gradually(int descriptor) {
 Result<std::unique_ptr<PosixDisk>> PosixDisk::open_directory(const std::string& path) {
   const int directory =
       uninterrupted([&] { return ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
-  if (directory == -1) return posix_failure("opening the data directory", path, errno);
+  if (directory == -1) return posix_failure("open the data directory", path, errno);
   const int lock = uninterrupted(
       [&] { return ::openat(directory, lock_name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, file_mode); });
-  // From here on the destructor closes what is open.
+  // From here on, the destructor closes the descriptors.
   std::unique_ptr<PosixDisk> disk(new PosixDisk(path, directory, lock));
-  if (lock == -1) return posix_failure("creating", disk->path_of(lock_name), errno);
+  if (lock == -1) return posix_failure("create", disk->path_of(lock_name), errno);
   if (uninterrupted([&] { return ::flock(lock, LOCK_EX | LOCK_NB); }) == 0) return disk;
-  if (errno != EWOULDBLOCK) return posix_failure("locking", disk->path_of(lock_name), errno);
+  if (errno != EWOULDBLOCK) return posix_failure("lock", disk->path_of(lock_name), errno);
   return failure(
       Fault::failed,
-      fmt::format("locking {} failed: another process uses this data directory; stop it, or choose "
+      fmt::format("cannot lock {}: another process is using this data directory; stop it, or choose "
                   "another directory",
                   disk->path_of(lock_name)));
 }
@@ -56,7 +56,7 @@ PosixDisk::~PosixDisk() {
 Result<std::unique_ptr<File>> PosixDisk::open(const std::string& name, Open how) {
   const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW | (how == Open::create ? O_CREAT : 0);
   const int descriptor = uninterrupted([&] { return ::openat(directory_, name.c_str(), flags, file_mode); });
-  if (descriptor == -1) return posix_failure("opening", path_of(name), errno);
+  if (descriptor == -1) return posix_failure("open", path_of(name), errno);
   (void)uninterrupted([&] { return ::flock(descriptor, LOCK_SH); });  // see remove()
   return std::unique_ptr<File>(std::make_unique<PosixFile>(descriptor, path_of(name)));
 }
@@ -65,12 +65,12 @@ Result<bool> PosixDisk::exists(const std::string& name) {
   struct stat status {};
   if (::fstatat(directory_, name.c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0) return true;
   if (errno == ENOENT) return false;
-  return posix_failure("looking up", path_of(name), errno);
+  return posix_failure("stat", path_of(name), errno);
 }
 
 Result<void> PosixDisk::rename(const std::string& from, const std::string& to) {
   if (::renameat(directory_, from.c_str(), directory_, to.c_str()) == 0) return {};
-  return posix_failure("renaming", path_of(from), errno);
+  return posix_failure("rename", path_of(from), errno);
 }
 
 Result<void> PosixDisk::remove(const std::string& name) {
@@ -78,29 +78,29 @@ Result<void> PosixDisk::remove(const std::string& name) {
   const int descriptor = uninterrupted([&] { return ::openat(directory_, name.c_str(), flags); });
   const bool removed = ::unlinkat(directory_, name.c_str(), 0) == 0;
   const int error_number = errno;
-  // If others have the file open, they may go on reading it, so it is not cut.
+  // Do not truncate a file that is still open elsewhere, because it may still be read.
   if (removed && descriptor != -1 && ::flock(descriptor, LOCK_EX | LOCK_NB) == 0) free_gradually(descriptor);
   if (descriptor != -1) ::close(descriptor);
-  return removed ? Result<void>() : posix_failure("removing", path_of(name), error_number);
+  return removed ? Result<void>() : posix_failure("remove", path_of(name), error_number);
 }
 
 Result<void> PosixDisk::sync_directory() {
   if (uninterrupted([&] { return ::fsync(directory_); }) == 0) return {};
-  Error error = posix_failure("syncing the directory", path_, errno).error;
+  Error error = posix_failure("sync the directory", path_, errno).error;
   error.fault = Fault::failed;
   return Failure{std::move(error)};
 }
 
 Result<std::vector<std::string>> PosixDisk::list() {
-  // A descriptor of its own, since reading a directory moves a position that the descriptor holds.
+  // Use a separate descriptor, because reading a directory moves the descriptor's position.
   const int descriptor =
       uninterrupted([&] { return ::openat(directory_, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
-  if (descriptor == -1) return posix_failure("opening the directory", path_, errno);
+  if (descriptor == -1) return posix_failure("open the directory", path_, errno);
   const std::unique_ptr<DIR, int (*)(DIR*)> entries(::fdopendir(descriptor), ::closedir);
   if (entries == nullptr) {
     const int error_number = errno;
     ::close(descriptor);
-    return posix_failure("listing", path_, error_number);
+    return posix_failure("list", path_, error_number);
   }
   std::vector<std::string> names;
   for (;;) {
@@ -110,7 +110,7 @@ Result<std::vector<std::string>> PosixDisk::list() {
     const std::string name = entry->d_name;
     if (name != "." && name != ".." && name != lock_name) names.push_back(name);
   }
-  if (errno != 0) return posix_failure("listing", path_, errno);
+  if (errno != 0) return posix_failure("list", path_, errno);
   std::sort(names.begin(), names.end());
   return names;
 }

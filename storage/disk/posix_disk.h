@@ -1,8 +1,8 @@
-// The Disk port over a real directory, which it locks for as long as it lives: a second process that wants
-// the same directory is refused.
+// A Disk backed by a real directory. The directory is locked for the object's lifetime to exclude other
+// processes.
 //
-// Interrupted calls are repeated and short ones completed. No room is Fault::no_space, but never from a sync:
-// what a failed sync has left on the disk is uncertain, whatever its reason.
+// Interrupted calls are retried, and short reads and writes are completed. A full disk yields
+// Fault::no_space, except from a sync, because any failed sync leaves the disk in an unknown state.
 #pragma once
 
 #include <memory>
@@ -15,7 +15,7 @@ namespace vow::storage {
 
 class PosixDisk final : public Disk {
  public:
-  // The file that carries the lock; list() leaves it out.
+  // The lock file, which list() omits.
   static constexpr const char* lock_name = "lock";
 
   // The directory must exist.

@@ -1,4 +1,4 @@
-// One open file of a PosixDisk.
+// An open file of a PosixDisk.
 #pragma once
 
 #include <cerrno>
@@ -9,11 +9,11 @@
 
 namespace vow::storage {
 
-// The failure that errno stands for: ENOSPC, EDQUOT and too many open files are Fault::no_space, ENOENT is
-// Fault::absent.
+// Converts an errno to an error. ENOSPC, EDQUOT, EMFILE and ENFILE map to Fault::no_space, and ENOENT to
+// Fault::not_found.
 [[nodiscard]] Failure<Error> posix_failure(std::string_view call, const std::string& path, int error_number);
 
-// Repeats a system call for as long as signals interrupt it.
+// Retries a system call while it fails with EINTR.
 template <class Call>
 auto uninterrupted(Call call) {
   auto answer = call();
@@ -23,7 +23,7 @@ auto uninterrupted(Call call) {
 
 class PosixFile final : public File {
  public:
-  // Takes over the descriptor. The path is only used in messages.
+  // Takes ownership of the descriptor. The path is used only in error messages.
   PosixFile(int descriptor, std::string path) : descriptor_(descriptor), path_(std::move(path)) {}
   ~PosixFile() override;
   PosixFile(const PosixFile&) = delete;

@@ -24,13 +24,13 @@ std::string encode(const Witnessed& witnessed) {
         witnessed.commits, witnessed.last.index.value(), witnessed.last.term.value(), witnessed.chain})
     out.u64(number);
   out.u64(checksum(out.view()));
-  VOW_CHECK(out.view().size() == witness_bytes, "a witness of {} bytes", out.view().size());
+  VOW_CHECK(out.view().size() == witness_bytes, "unexpected witness size: {} bytes", out.view().size());
   return out.take();
 }
 
 Failure<Error> damaged_witness(const std::string& name) {
   return damage(
-      fmt::format("the commit witness {} is damaged; without it a lost commit could go unnoticed", name));
+      fmt::format("the commit witness {} is corrupt, so lost commits cannot be detected", name));
 }
 
 Result<Witnessed> decode(std::string_view bytes, const std::string& name) {
@@ -40,8 +40,8 @@ Result<Witnessed> decode(std::string_view bytes, const std::string& name) {
   ByteReader in(body);
   if (const std::uint32_t version = in.u32(); version != witness_version)
     return failure(Fault::wrong_version,
-                   fmt::format("the commit witness {} has format version {}, this vow knows "
-                               "{}; start the vow that wrote it",
+                   fmt::format("the commit witness {} has format version {}, but this version of Vow supports "
+                               "{}; run the version that wrote it",
                                name, version, witness_version));
   Witnessed witnessed;
   witnessed.geometry.page_bytes = in.u32();
@@ -101,14 +101,14 @@ Result<void> CommitWitness::note(const LogState& state) {
 
 Result<void> check_witnessed(const Witnessed& witnessed, const LogState& recovered, std::uint64_t wal_bytes) {
   if (wal_bytes < witnessed.geometry.wal_bytes)
-    return damage(fmt::format("the write-ahead log is cut short: it has {} bytes and never had fewer than {}",
+    return damage(fmt::format("the write-ahead log is truncated: it has {} bytes but was created with {}",
                               wal_bytes, witnessed.geometry.wal_bytes));
   if (recovered.commits > witnessed.commits) return {};
   const Witnessed found = of(witnessed.geometry, recovered);
   if (found == witnessed) return {};
   return damage(fmt::format(
-      "the log has lost acknowledged commits: {} of them up to index {} were acknowledged, "
-      "but the files hold {} up to index {}",
+      "the log has lost acknowledged commits: {} commits up to index {} were acknowledged, "
+      "but the files contain {} up to index {}",
       witnessed.commits, witnessed.last.index.value(), recovered.commits, recovered.last.index.value()));
 }
 

@@ -1,15 +1,15 @@
-// A small file beside the log that says how many commits were acknowledged.
+// A small file next to the log that records the number of acknowledged commits.
 //
-// To SQLite a damaged last transaction looks just like one that was never finished: it opens cleanly without
-// it. The witness tells the two apart. It has two sectors. After each commit one of them, in turn, is
-// rewritten in place, without a sync:
+// SQLite cannot distinguish a corrupt last transaction from an unfinished one, and silently discards both.
+// The witness distinguishes them. It has two sectors, which are overwritten alternately after each commit,
+// without a sync:
 //
-//   after kill -9      it is exact: the page cache outlives the process;
-//   after power loss   it may be older than the last acknowledged commit, but never newer:
-//                      it is written only once the commit is durable.
+//   after kill -9      the witness is exact, because the page cache outlives the process;
+//   after power loss   it may lag behind the last acknowledged commit but is never ahead of it,
+//                      because it is written only after the commit is durable.
 //
-// So a log with fewer commits than its witness counts has lost acknowledged ones. If a write of the witness
-// is cut short, the other sector still holds the commit before.
+// A log with fewer commits than its witness has therefore lost acknowledged commits. If a write of the
+// witness is torn, the other sector still holds the previous commit.
 #pragma once
 
 #include <cstdint>
@@ -23,10 +23,10 @@
 
 namespace vow::storage {
 
-// How the files were laid out when the store was created. This never changes.
+// File layout parameters, fixed when the store is created.
 struct LogGeometry {
   std::uint32_t page_bytes = 4096;
-  // The write-ahead log's file is never shorter. It is checkpointed before it would outgrow this.
+  // Preallocated and minimum size of the WAL file. A checkpoint runs before the WAL would outgrow it.
   std::uint64_t wal_bytes = 8u << 20;
   bool operator==(const LogGeometry&) const = default;
 };
@@ -42,14 +42,14 @@ struct Witnessed {
 
 class CommitWitness {
  public:
-  // Creates or overwrites the file and syncs it, but not its name.
+  // Creates or overwrites the file and syncs it. Does not sync the directory.
   [[nodiscard]] static Result<CommitWitness> create(Disk& disk, const std::string& name,
                                                     const LogGeometry& geometry, const LogState& state);
-  // Fault::absent if there is none, Fault::damaged if it is not what was written.
+  // Returns Fault::not_found if the file is missing and Fault::corrupt if neither sector is valid.
   [[nodiscard]] static Result<CommitWitness> open(Disk& disk, const std::string& name);
 
   [[nodiscard]] const Witnessed& last() const { return last_; }
-  // To be called only after the commit is durable.
+  // Records a commit, which must already be durable.
   [[nodiscard]] Result<void> note(const LogState& state);
   [[nodiscard]] Result<void> sync() { return file_->sync(); }
 
@@ -59,10 +59,10 @@ class CommitWitness {
 
   std::unique_ptr<File> file_;
   Witnessed last_;
-  unsigned sector_;  // which of the two holds last_; the next note goes to the other
+  unsigned sector_;  // the sector that holds last_; the next record goes to the other
 };
 
-// Do this recovered state and a write-ahead log of this size hold everything that was acknowledged?
+// Verifies that the recovered state and a WAL of this size contain every acknowledged commit.
 [[nodiscard]] Result<void> check_witnessed(const Witnessed& witnessed, const LogState& recovered,
                                            std::uint64_t wal_bytes);
 

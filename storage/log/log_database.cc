@@ -15,7 +15,7 @@ constexpr std::string_view runs_sql = "CREATE TABLE runs (last INTEGER PRIMARY K
 constexpr std::string_view state_sql = "CREATE TABLE state (id INTEGER PRIMARY KEY, record BLOB NOT NULL)";
 
 Failure<Error> damaged_database(std::string_view why) {
-  return damage(fmt::format("the log's database {} is damaged: {}", log_database_name, why));
+  return damage(fmt::format("the log database {} is corrupt: {}", log_database_name, why));
 }
 
 Result<void> write_database(const LogPlace& place, const LogGeometry& geometry, const LogState& state) {
@@ -36,8 +36,8 @@ Result<void> write_database(const LogPlace& place, const LogGeometry& geometry, 
   return connection.run("COMMIT; PRAGMA wal_checkpoint(TRUNCATE)");
 }
 
-// Writes in pieces of one page. Linux caches a file in units as large as the writes that made it, and goes
-// through a whole unit for each page that is overwritten. With pieces of 1 MiB commits took a fifth longer.
+// Writes one page at a time. Linux caches a file in folios as large as the writes that created it, and walks
+// the whole folio for each overwritten page. With 1 MiB writes, commits took 20% longer.
 Result<void> write_zeros(Disk& disk, const std::string& name, std::uint64_t bytes) {
   Result<std::unique_ptr<File>> file = disk.open(name, Disk::Open::create);
   if (!file) return Failure{file.error()};
@@ -59,13 +59,13 @@ Result<void> remove_unfinished(Disk& disk) {
   return {};
 }
 
-// Checks SQLite's file header. Except for its counters, it must say what it said when it was created.
+// Verifies that SQLite's file header is unchanged since creation, apart from its counters.
 // https://www.sqlite.org/fileformat2.html#the_database_header
 Result<void> check_header(Connection& connection) {
   std::array<char, 100> header{};
   sqlite3_file& file = connection.main_file();
   const int code = file.pMethods->xRead(&file, header.data(), static_cast<int>(header.size()), 0);
-  if (code == SQLITE_IOERR_SHORT_READ) return damaged_database("it is cut short");
+  if (code == SQLITE_IOERR_SHORT_READ) return damaged_database("the file is truncated");
   if (code != SQLITE_OK) return sqlite_failure(connection.handle(), code, "read the header");
   const auto big_endian = [&](std::size_t at) {
     std::uint32_t value = 0;
@@ -82,7 +82,7 @@ Result<void> check_header(Connection& connection) {
   const bool has_zeros = big_endian(48) == 0 && big_endian(52) == 0 && big_endian(60) == 0 &&
                          big_endian(64) == 0 &&
                          bytes.substr(72, 20).find_first_not_of('\0') == std::string_view::npos;
-  if (!is_ours || !has_zeros) return damaged_database("its header is not that of a log");
+  if (!is_ours || !has_zeros) return damaged_database("the header is not that of a Vow log");
   return {};
 }
 
@@ -97,7 +97,7 @@ Result<bool> log_files_exist(Disk& disk) {
       if (!exists) return Failure{exists.error()};
       if (!*exists)
         return damage(
-            fmt::format("{} is missing, but {} is there: they belong together, from the same moment", name,
+            fmt::format("{} is missing although {} exists; the log files must be copied together", name,
                         log_database_name));
     }
     return true;
@@ -105,7 +105,7 @@ Result<bool> log_files_exist(Disk& disk) {
   const Result<CommitWitness> witness = CommitWitness::open(disk, log_witness_name);
   if (witness && witness->last().commits > 1)
     return damaged_database(
-        fmt::format("it is missing, and {} counts {} commits", log_witness_name, witness->last().commits));
+        fmt::format("the file is missing, but {} records {} commits", log_witness_name, witness->last().commits));
   return false;
 }
 
@@ -119,7 +119,7 @@ Result<void> create_log_files(const LogPlace& place, const LogGeometry& geometry
   if (auto done = write_zeros(disk, log_wal_name, geometry.wal_bytes); !done) return done;
   if (auto witness = CommitWitness::create(disk, log_witness_name, geometry, state); !witness)
     return Failure{witness.error()};
-  // The other names must be durable before the one that says that creation is complete.
+  // The other directory entries must be durable before the rename marks the creation as complete.
   if (auto done = disk.sync_directory(); !done) return done;
   if (auto done = disk.rename(unfinished_name, log_database_name); !done) return done;
   return disk.sync_directory();
@@ -131,22 +131,22 @@ Result<std::unique_ptr<Connection>> connect_to_log(const LogPlace& place) {
   if (!opened) return opened;
   Connection& connection = **opened;
   if (auto done = check_header(connection); !done) return Failure{done.error()};
-  // Closing must change nothing, so that opening is always the same as opening after a crash.
+  // Closing must not write, so that every open takes the same path as crash recovery.
   int is_set = 0;
   const int code = sqlite3_db_config(connection.handle(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, &is_set);
-  VOW_CHECK(code == SQLITE_OK && is_set == 1, "SQLite would checkpoint on closing: code {}", code);
-  // Debian's SQLite overwrites deleted rows unless told not to.
+  VOW_CHECK(code == SQLITE_OK && is_set == 1, "cannot disable SQLite's checkpoint on close: code {}", code);
+  // Debian's SQLite enables secure_delete by default, which overwrites deleted rows.
   if (auto done = connection.run(
           "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0;"
           "PRAGMA secure_delete=OFF; PRAGMA cache_spill=OFF; PRAGMA mmap_size=0;"
           "PRAGMA temp_store=MEMORY");
       !done)
     return Failure{done.error()};
-  // The first read takes the lock, and makes SQLite recover its write-ahead log, in memory alone.
+  // The first read takes the lock and makes SQLite recover the WAL, in memory only.
   if (auto read = connection.text("SELECT count(*) FROM sqlite_schema"); !read) return Failure{read.error()};
   const Result<std::string> mode = connection.text("PRAGMA journal_mode");
   if (!mode) return Failure{mode.error()};
-  if (*mode != "wal") return damaged_database(fmt::format("its journal mode is {}", *mode));
+  if (*mode != "wal") return damaged_database(fmt::format("unexpected journal mode {}", *mode));
   return opened;
 }
 
@@ -158,11 +158,11 @@ Result<void> check_structure(Connection& connection) {
     const Result<bool> row = schema->step();
     if (!row) return Failure{row.error()};
     if (!*row || schema->number(0) != root++ || schema->bytes(1) != expected)
-      return damaged_database("its tables are not a log's");
+      return damaged_database("the schema is not that of a Vow log");
   }
   const Result<bool> more = schema->step();
   if (!more) return Failure{more.error()};
-  if (*more) return damaged_database("it has more tables than a log");
+  if (*more) return damaged_database("the schema has unexpected tables");
   const Result<std::string> verdict = connection.text("PRAGMA quick_check(1)");
   if (!verdict) return Failure{verdict.error()};
   if (*verdict != "ok") return damaged_database(*verdict);
@@ -181,7 +181,7 @@ Result<void> check_copied(Connection& connection, File& wal, const WalScan& scan
       return sqlite_failure(connection.handle(), code, "read a page");
     if (code != SQLITE_OK || found != *expected)
       return damaged_database(
-          fmt::format("the header of {} fails its checksum, and page {} was not copied from there",
+          fmt::format("the header of {} has a checksum mismatch, and page {} was not checkpointed",
                       log_wal_name, page.number));
   }
   return {};

@@ -1,11 +1,11 @@
-// The log's files: their names, how they come into being, and what SQLite itself does not check about them.
+// The log's files: their names, their creation, and the integrity checks that SQLite does not perform.
 //
-//   log.db       the database: runs of entries, and the state record
-//   log.db-wal   its write-ahead log, reserved at creation and overwritten in place
-//   log.witness  commit_witness.h
+//   log.db       the database, with runs of entries and the state record
+//   log.db-wal   its write-ahead log (WAL), preallocated at creation and overwritten in place
+//   log.witness  see commit_witness.h
 //
-// Creation ends with the rename of the finished database to its name. So if the database exists without the
-// other two files, they were lost. If they exist without a database, an interrupted creation left them.
+// Creation ends by renaming the finished database into place. If the database exists without the other two
+// files, they were lost. If they exist without a database, they remain from an interrupted creation.
 #pragma once
 
 #include <memory>
@@ -23,29 +23,29 @@ inline constexpr const char* log_database_name = "log.db";
 inline constexpr const char* log_wal_name = "log.db-wal";
 inline constexpr const char* log_witness_name = "log.witness";
 
-// Where the files are, for our own code and for SQLite: both must mean the same directory.
+// The log's directory, as seen through Disk and by SQLite. Both must refer to the same directory.
 struct LogPlace {
   Disk& disk;
   std::string sqlite_path_prefix;  // "/var/lib/vow/"
-  const char* vfs = nullptr;       // null: SQLite's own
+  const char* vfs = nullptr;       // null selects SQLite's default VFS
 };
 
-// Are there files from which a log should be opened? False if there are none, or only what an interrupted
-// creation left. Fault::damaged if some are missing.
+// Returns true if a log exists, and false if there are no files or only remnants of an interrupted creation.
+// Returns Fault::corrupt if some files are missing.
 [[nodiscard]] Result<bool> log_files_exist(Disk& disk);
 
-// There must be no log yet. If this fails, there is still none.
+// Creates a log where none exists. On failure, no log exists.
 [[nodiscard]] Result<void> create_log_files(const LogPlace& place, const LogGeometry& geometry,
                                             const LogState& state);
 
-// Opens the database as its only user, and changes nothing.
+// Opens the database exclusively without modifying it.
 [[nodiscard]] Result<std::unique_ptr<Connection>> connect_to_log(const LogPlace& place);
 
-// Is this the database that create_log_files() made? Checks what SQLite takes on trust: that its tables are
-// ours, and that its pages form trees in which each page and each key has one place.
+// Verifies properties that SQLite assumes: the schema is that of create_log_files(), and every page and key
+// appears exactly once in the B-trees.
 [[nodiscard]] Result<void> check_structure(Connection& connection);
 
-// Does the database hold these pages of a write-ahead log whose header is torn?
+// Verifies that the database contains the pages of a WAL whose header is torn.
 [[nodiscard]] Result<void> check_copied(Connection& connection, File& wal, const WalScan& scan,
                                         std::uint32_t page_bytes);
 

@@ -19,13 +19,13 @@ bool is_known(std::uint8_t kind) {
 }
 
 Failure<Error> damaged_run(std::uint64_t key, std::string_view why) {
-  return damage(fmt::format("the log's entries up to index {} are damaged: {}", key, why));
+  return damage(fmt::format("the log entries up to index {} are corrupt: {}", key, why));
 }
 
 }  // namespace
 
 std::size_t run_length(std::span<const Entry> entries) {
-  VOW_CHECK(!entries.empty(), "a run has at least one entry");
+  VOW_CHECK(!entries.empty(), "a run must have at least one entry");
   std::size_t bytes = 0;
   std::size_t count = 0;
   for (const Entry& entry : entries) {
@@ -57,13 +57,13 @@ Result<StoredRun> open_run(std::uint64_t key, std::string_view record) {
   StoredRun run;
   run.chain = ByteReader(record.substr(body.size())).u64();
   if (run.chain != checksum(body) && !VOW_INJECTED_BUG(checksum_ignored))
-    return damaged_run(key, "the checksum differs");
+    return damaged_run(key, "checksum mismatch");
   ByteReader in(body);
   run.previous = in.u64();
   run.first = Index(in.u64());
   const std::uint32_t count = in.u32();
   if (!in.ok() || count == 0 || run.first.value() + count - 1 != key)
-    return damaged_run(key, fmt::format("the row holds {} entries from index {}", count, run.first.value()));
+    return damaged_run(key, fmt::format("the key does not match a row of {} entries from index {}", count, run.first.value()));
   run.last = Index(key);
   run.entries = body.substr(body.size() - in.left());
   return run;
@@ -79,12 +79,12 @@ std::vector<Entry> decode_entries(const StoredRun& run) {
     entry.term = Term(in.u64());
     const std::uint8_t kind = in.u8();
     entry.payload = Payload(std::string(in.bytes()));
-    VOW_CHECK(in.ok() && is_known(kind), "entry {} of a run with the right checksum does not decode",
+    VOW_CHECK(in.ok() && is_known(kind), "cannot decode entry {} although its checksum is valid",
               index.value());
     entry.kind = static_cast<EntryKind>(kind);
     entries.push_back(std::move(entry));
   }
-  VOW_CHECK(in.at_end(), "bytes after the run that ends at {}", run.last.value());
+  VOW_CHECK(in.at_end(), "trailing bytes after the run that ends at {}", run.last.value());
   return entries;
 }
 
@@ -101,9 +101,9 @@ std::string encode_state(const LogState& state) {
 }
 
 Result<LogState> decode_state(std::string_view record) {
-  const auto damaged = [] { return damage("the log's state record is damaged: the checksum differs"); };
-  // Compare the checksum first. Every version has it at the end of the record, so a flipped bit in the
-  // version number is reported as damage, not as a newer version.
+  const auto damaged = [] { return damage("the log state record is corrupt: checksum mismatch"); };
+  // Verify the checksum first. Every version stores it at the end of the record, so a flipped bit in the
+  // version number is reported as corruption rather than as a newer version.
   if (record.size() < sizeof(std::uint64_t)) return damaged();
   const std::string_view body = record.substr(0, record.size() - sizeof(std::uint64_t));
   if (ByteReader(record.substr(body.size())).u64() != checksum(body)) return damaged();
@@ -111,8 +111,8 @@ Result<LogState> decode_state(std::string_view record) {
   const std::uint32_t version = in.u32();
   if (version != log_format_version)
     return failure(Fault::wrong_version,
-                   fmt::format("the log has format version {}, this vow knows {}; start the "
-                               "vow that wrote it",
+                   fmt::format("the log has format version {}, but this version of Vow supports {}; run the "
+                               "version that wrote it",
                                version, log_format_version));
   LogState state;
   state.identity.cell = CellId(in.u64());

@@ -1,11 +1,11 @@
-// The two records of the log's database, as bytes. docs/formats/log.md describes them.
+// Encoding of the two record types in the log database. See docs/formats/log.md.
 //
-// Entries are kept in runs: consecutive entries that were appended together, in one row, keyed by the index
-// of the last of them. One row for each batch instead of one for each entry is what makes the log fast.
+// Entries are stored in runs. A run is one row of consecutive entries that were appended together, keyed by
+// the last index. One row per batch is much faster than one row per entry.
 //
-// Each run ends in a checksum, the `chain`, over its bytes and the chain of the run before it. So no run can
-// change, vanish or change places unnoticed, as long as the last chain is known. That one is in the state
-// record, which has a checksum of its own.
+// Each run ends with a checksum, the `chain`, over its bytes and the chain of the previous run. Given the
+// last chain, any modified, missing or reordered run is detected. The last chain is stored in the state
+// record, which has its own checksum.
 #pragma once
 
 #include <cstdint>
@@ -19,38 +19,38 @@
 
 namespace vow::storage {
 
-// A run as it is stored: views into a row.
+// A stored run, with views into its row.
 struct StoredRun {
   Index first;
   Index last;
-  std::uint64_t previous = 0;  // the chain of the run before
+  std::uint64_t previous = 0;  // the chain of the previous run
   std::uint64_t chain = 0;
   std::string_view entries;  // encoded; verified by the chain
 };
 
-// A run is closed when it holds this much, so that reading one entry never costs much more.
+// Size limit of a run, which bounds the cost of reading a single entry.
 inline constexpr std::size_t run_bytes_max = 64u << 10;
 
-// How many of `entries`, at least one, go into the next run.
+// Returns how many of `entries` fit into the next run, which is at least one.
 [[nodiscard]] std::size_t run_length(std::span<const Entry> entries);
 struct EncodedRun {
   std::string record;
   std::uint64_t chain = 0;
 };
 [[nodiscard]] EncodedRun encode_run(std::span<const Entry> entries, std::uint64_t previous);
-// Checks the chain and the key under which the record was found.
+// Parses a run and verifies its checksum and its key.
 [[nodiscard]] Result<StoredRun> open_run(std::uint64_t key, std::string_view record);
-// The entries of a verified run.
+// Decodes the entries of a verified run.
 [[nodiscard]] std::vector<Entry> decode_entries(const StoredRun& run);
 
-// Everything about the log that is not an entry. Written with every commit.
+// The log's metadata, which is rewritten in every commit.
 struct LogState {
   Identity identity;
   HardState hard_state;
   LogPosition base;
   LogPosition last;
-  std::uint64_t chain = 0;    // of the last run that was written
-  std::uint64_t commits = 0;  // how many there were, the creation included
+  std::uint64_t chain = 0;    // checksum of the last run written
+  std::uint64_t commits = 0;  // number of commits, including the creation
   bool operator==(const LogState&) const = default;
 };
 

@@ -1,18 +1,17 @@
-// The port behind which a node keeps its log and its vote.
+// Interface for persisting a node's log and vote.
 //
-// The durability contract
-// -----------------------
-// 1. write() is atomic: after a crash at any moment, all of the batch is there or none of it.
-// 2. When write() has returned success, the batch survives kill -9 and power loss. Not before.
-// 3. Batches become durable in the order in which they were written: one is never there without those before.
-// 4. An acknowledged batch is never dropped silently. If the files no longer hold it (a flipped bit, a lost
-//    page, a file cut short), opening the store or reading the entry fails with Fault::damaged. Only a batch
-//    that was never acknowledged may be missing after a crash, and then entirely.
-// 5. A write that failed with Fault::no_space changed nothing and may be tried again. After any other failure
-//    the store is broken: every later call fails, and nothing may be acknowledged. In particular a failed
-//    sync is never retried, since the kernel may have dropped the pages and report success the second time.
+// Durability contract:
+// 1. write() is atomic. After a crash, either the whole batch is present or none of it.
+// 2. A batch is guaranteed to survive kill -9 and power loss once write() has returned success.
+// 3. Batches become durable in the order in which they were written.
+// 4. An acknowledged batch is never dropped silently. If the files no longer contain it (a flipped bit, a
+//    lost page, a truncated file), opening the store or reading the entry fails with Fault::corrupt. Only an
+//    unacknowledged batch may be missing after a crash.
+// 5. A write that fails with Fault::no_space changes nothing and may be retried. After any other failure,
+//    every later call fails. In particular, a failed sync is never retried, because the kernel may have
+//    dropped the dirty pages and would then report success.
 //
-// A store is used by one thread at a time, and one process at a time (enforced by a lock).
+// A store is not thread-safe, and a lock restricts it to one process.
 #pragma once
 
 #include <cstddef>
@@ -25,16 +24,16 @@
 
 namespace vow::storage {
 
-// One step of a batch. The parts are carried out in the order of their declaration.
+// One step of a batch. The fields are applied in declaration order.
 struct LogWrite {
   std::optional<HardState> hard_state = {};
-  // A received snapshot replaces the log: drop every entry; the log now begins after this position.
+  // Removes all entries and restarts the log after this position, because a snapshot was received.
   std::optional<LogPosition> restart_at = {};
-  // Drop this entry and all after it: a leader of a later term had others.
+  // Removes this entry and all later ones, which conflict with a newer leader's log.
   std::optional<Index> truncate_from = {};
-  // Appended. The first must follow the last entry that is there.
+  // Entries to append. The first must directly follow the last stored entry.
   std::vector<Entry> entries = {};
-  // Drop this entry and all before it: a snapshot holds what they did. Must be a position in the log.
+  // Removes this entry and all earlier ones, which a snapshot covers. The position must be in the log.
   std::optional<LogPosition> compact_to = {};
 };
 
@@ -42,16 +41,16 @@ class LogStore {
  public:
   virtual ~LogStore() = default;
 
-  // Makes these writes durable, in order, with a single sync for all of them.
+  // Applies the writes in order and makes them durable with a single sync.
   [[nodiscard]] virtual Result<void> write(std::span<const LogWrite> batch) = 0;
 
-  // Entries from `first` on, verified: as many as have no more than `bytes_max` bytes of payload together,
-  // but at least one; none if `first` is beyond the last. `first` must be beyond base().
+  // Returns verified entries starting at `first`, which must be above base(). Their payloads total at most
+  // `max_bytes`, but at least one entry is returned unless `first` is beyond the end of the log.
   [[nodiscard]] virtual Result<std::vector<Entry>> read(Index first, std::size_t bytes_max) = 0;
 
-  // The position after which the log begins: {0, 0}, or where it was compacted or restarted.
+  // Returns the position that precedes the first entry: {0, 0}, or the last compaction or restart point.
   [[nodiscard]] virtual LogPosition base() const = 0;
-  // The last entry; base() while there is none.
+  // Returns the position of the last entry, or base() if the log is empty.
   [[nodiscard]] virtual LogPosition last() const = 0;
   [[nodiscard]] virtual HardState hard_state() const = 0;
   [[nodiscard]] virtual Identity identity() const = 0;

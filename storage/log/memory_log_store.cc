@@ -4,13 +4,13 @@ namespace vow::storage {
 namespace {
 
 Failure<Error> broken_failure() {
-  return failure(Fault::failed, "the log in memory is broken since a write failed; reopen it");
+  return failure(Fault::failed, "the in-memory log is unusable after a failed write; reopen it");
 }
 
 void check_succession(HardState before, HardState after) {
-  VOW_CHECK(after.term >= before.term, "term {} after term {}", after.term.value(), before.term.value());
+  VOW_CHECK(after.term >= before.term, "term {} is below the previous term {}", after.term.value(), before.term.value());
   VOW_CHECK(after.term > before.term || before.vote.is_zero() || after.vote == before.vote,
-            "a second vote in term {}: {} after {}", after.term.value(), after.vote.value(),
+            "second vote in term {}: for {} after {}", after.term.value(), after.vote.value(),
             before.vote.value());
 }
 
@@ -18,7 +18,7 @@ void check_succession(HardState before, HardState after) {
 
 Result<void> MemoryLogStore::write(std::span<const LogWrite> batch) {
   if (broken_) return broken_failure();
-  if (full_) return failure(Fault::no_space, "the log in memory is set to be full");
+  if (full_) return failure(Fault::no_space, "the in-memory log is full");
   const std::optional<Fate> fate = failure_due();
   if (fate != Fate::lost)
     for (const LogWrite& write : batch) carry_out(write);
@@ -29,7 +29,7 @@ Result<void> MemoryLogStore::write(std::span<const LogWrite> batch) {
 
 Result<std::vector<Entry>> MemoryLogStore::read(Index first, std::size_t bytes_max) {
   if (broken_) return broken_failure();
-  VOW_CHECK(first > base_.index, "reading {} of a log that begins after {}", first.value(),
+  VOW_CHECK(first > base_.index, "cannot read entry {}: the log starts after {}", first.value(),
             base_.index.value());
   std::vector<Entry> found;
   std::size_t bytes = 0;
@@ -67,30 +67,30 @@ void MemoryLogStore::carry_out(const LogWrite& write) {
 }
 
 void MemoryLogStore::restart_at(LogPosition at) {
-  VOW_CHECK(at.index >= base_.index, "restarting at {} a log that begins after {}", at.index.value(),
+  VOW_CHECK(at.index >= base_.index, "cannot restart at {}: the log starts after {}", at.index.value(),
             base_.index.value());
   entries_.clear();
   base_ = at;
 }
 
 void MemoryLogStore::truncate_from(Index from) {
-  VOW_CHECK(from > base_.index && from <= last().index.next(), "truncating from {} a log of ({}, {}]",
+  VOW_CHECK(from > base_.index && from <= last().index.next(), "cannot truncate from {}: the log is ({}, {}]",
             from.value(), base_.index.value(), last().index.value());
   entries_.resize(from - base_.index - 1);
 }
 
 void MemoryLogStore::append(const Entry& entry) {
-  VOW_CHECK(entry.index == last().index.next(), "appending {} after {}", entry.index.value(),
+  VOW_CHECK(entry.index == last().index.next(), "cannot append entry {} after {}", entry.index.value(),
             last().index.value());
-  VOW_CHECK(entry.term >= last().term, "appending term {} after term {}", entry.term.value(),
+  VOW_CHECK(entry.term >= last().term, "cannot append term {} after term {}", entry.term.value(),
             last().term.value());
   entries_.push_back(entry);
 }
 
 void MemoryLogStore::compact_to(LogPosition at) {
-  VOW_CHECK(at.index >= base_.index && at.index <= last().index, "compacting to {} a log of ({}, {}]",
+  VOW_CHECK(at.index >= base_.index && at.index <= last().index, "cannot compact to {}: the log is ({}, {}]",
             at.index.value(), base_.index.value(), last().index.value());
-  VOW_CHECK(at.term == term_at(at.index), "compacting to term {} at {}, which has term {}", at.term.value(),
+  VOW_CHECK(at.term == term_at(at.index), "cannot compact to term {} at {}, which has term {}", at.term.value(),
             at.index.value(), term_at(at.index).value());
   entries_.erase(entries_.begin(), entries_.begin() + static_cast<std::ptrdiff_t>(at.index - base_.index));
   base_ = at;

@@ -1,8 +1,7 @@
-// The reference implementation of LogStore, in memory and as simple as possible. A correct store answers as
-// this one does. Its content outlives a simulated crash, since whatever write() acknowledged must.
+// The in-memory reference implementation of LogStore, which other implementations must match. Its contents
+// survive a simulated crash, as acknowledged writes must.
 //
-// It is strict with its callers: a write that breaks the rules of log_store.h, or that no correct Raft node
-// could ask for, fails a check.
+// A write that violates the rules of log_store.h, or that no correct Raft node could issue, fails a check.
 #pragma once
 
 #include <deque>
@@ -22,14 +21,14 @@ class MemoryLogStore final : public LogStore {
   [[nodiscard]] HardState hard_state() const override { return hard_state_; }
   [[nodiscard]] Identity identity() const override { return identity_; }
 
-  // While full, writes are refused with Fault::no_space.
+  // While the store is full, writes fail with Fault::no_space.
   void set_full(bool full) { full_ = full; }
-  // `spare` more writes succeed. The next one fails with Fault::failed and breaks the store until it is
-  // reopened. As after any failure, its batch may be there after all.
+  // Lets `skip` more writes succeed, then fails one with Fault::failed, which breaks the store until
+  // reopen(). As with any failure, the batch may or may not have been stored; `outcome` decides.
   enum class Fate : std::uint8_t { lost, kept };
   void fail_write(std::uint64_t spare, Fate fate) { planned_ = {spare, fate}; }
   [[nodiscard]] bool is_broken() const { return broken_; }
-  // What a new process finds after a crash.
+  // Simulates a restart after a crash.
   void reopen();
 
  private:
@@ -38,7 +37,7 @@ class MemoryLogStore final : public LogStore {
     Fate fate;
   };
 
-  // The fate of the write that begins now, if it is the one to fail.
+  // Returns the planned outcome if the current write is the one that must fail.
   std::optional<Fate> failure_due();
   void carry_out(const LogWrite& write);
   void restart_at(LogPosition at);
@@ -50,7 +49,7 @@ class MemoryLogStore final : public LogStore {
   Identity identity_;
   HardState hard_state_;
   LogPosition base_;
-  std::deque<Entry> entries_;  // base_.index + 1 and on, without gaps
+  std::deque<Entry> entries_;  // contiguous, starting at base_.index + 1
   bool full_ = false;
   bool broken_ = false;
   std::optional<PlannedFailure> planned_;

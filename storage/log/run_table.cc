@@ -7,12 +7,12 @@
 namespace vow::storage {
 
 namespace {
-// A row costs something even if it is empty, so that many small ones are not removed in one go.
+// Fixed cost per row, which limits the number of small rows removed in one call.
 constexpr std::uint64_t reclaim_overhead_bytes = 64;
 }  // namespace
 
 Failure<Error> missing_from_database(Index entry) {
-  return damage(fmt::format("entry {} is missing from the log's database", entry.value()));
+  return damage(fmt::format("entry {} is missing from the log database", entry.value()));
 }
 
 Result<RunTable> RunTable::open(Connection& connection) {

@@ -1,4 +1,4 @@
-// The table of runs: log_record.h's runs as rows of the database, changed within the caller's transaction.
+// The database table that stores runs (log_record.h). All changes are part of the caller's transaction.
 #pragma once
 
 #include <cstdint>
@@ -10,35 +10,35 @@
 
 namespace vow::storage {
 
-// The end of what the table holds.
+// The last position in the table and its chain checksum.
 struct RunEnd {
   LogPosition last;
   std::uint64_t chain = 0;
 };
 
-// An entry that must be there is not.
+// Returns the corruption error for a missing entry.
 [[nodiscard]] Failure<Error> missing_from_database(Index entry);
 
 class RunTable {
  public:
   [[nodiscard]] static Result<RunTable> open(Connection& connection);
 
-  // Appends runs that follow the one with the chain `previous`.
+  // Appends the entries as runs chained to `previous`.
   [[nodiscard]] Result<RunEnd> append(std::span<const Entry> entries, std::uint64_t previous);
   [[nodiscard]] Result<Term> term_at(Index index);
-  // Keeps the entries up to `last`, which must be there, and drops those after it.
+  // Removes the entries after `last`, which must exist.
   [[nodiscard]] Result<RunEnd> truncate_after(Index last);
-  // Drops the runs that end at `first` or later.
+  // Removes the runs that end at or after `first`.
   [[nodiscard]] Result<void> remove_from(Index first);
-  // Drops runs that end at `base` or earlier, the oldest first, at least one and up to about `bytes_max`.
-  // False when none is left.
+  // Removes runs that end at or before `base`, oldest first: at least one and up to about `max_bytes`.
+  // Returns true if more such runs remain.
   [[nodiscard]] Result<bool> reclaim(Index base, std::uint64_t bytes_max);
 
-  // Begins to read at the run that holds `first`.
+  // Starts reading at the run that contains `first`.
   void seek(Index first);
-  // The next run, verified by itself: its bytes are valid until the next call. None after the last.
+  // Returns the next run with its own checksum verified, or nullopt at the end. Valid until the next call.
   [[nodiscard]] Result<std::optional<StoredRun>> next();
-  // Ends reading early.
+  // Ends the read early.
   void stop() { select_.reset(); }
 
  private:
@@ -49,7 +49,7 @@ class RunTable {
         select_(std::move(select)),
         sizes_(std::move(sizes)) {}
   [[nodiscard]] Result<void> insert(std::uint64_t key, std::string_view record);
-  // Reads the run that holds this entry; stop() when done with it.
+  // Returns the run that contains `index`. The caller must then call stop().
   [[nodiscard]] Result<StoredRun> find(Index index);
 
   Statement insert_;

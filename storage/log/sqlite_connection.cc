@@ -28,9 +28,9 @@ namespace {
 
 std::string_view advice(Fault fault, int code) {
   if ((code & 0xff) == SQLITE_CANTOPEN && fault == Fault::no_space) return advice_for_files;
-  if (fault == Fault::no_space) return "make room on the volume; the write can then be repeated";
-  if (fault == Fault::damaged) return "the file is not what was written";
-  if ((code & 0xff) == SQLITE_BUSY) return "the file is in use: is another vow running on this directory?";
+  if (fault == Fault::no_space) return "free up space on the volume so that the write can be retried";
+  if (fault == Fault::damaged) return "the file is corrupt";
+  if ((code & 0xff) == SQLITE_BUSY) return "the file is locked; check whether another vow process uses this directory";
   return "look for disk or permission errors in the system log before restarting";
 }
 
@@ -49,12 +49,12 @@ Failure<Error> sqlite_failure(sqlite3* handle, int code, std::string_view doing)
 void Statement::bind(int parameter, std::string_view bytes) {
   const int code =
       sqlite3_bind_blob64(statement_.get(), parameter, bytes.data(), bytes.size(), SQLITE_STATIC);
-  VOW_CHECK(code == SQLITE_OK, "parameter {} of {} bytes: code {}", parameter, bytes.size(), code);
+  VOW_CHECK(code == SQLITE_OK, "cannot bind parameter {} of {} bytes: code {}", parameter, bytes.size(), code);
 }
 
 void Statement::bind(int parameter, std::uint64_t number) {
   const int code = sqlite3_bind_int64(statement_.get(), parameter, static_cast<sqlite3_int64>(number));
-  VOW_CHECK(code == SQLITE_OK, "parameter {}: code {}", parameter, code);
+  VOW_CHECK(code == SQLITE_OK, "cannot bind parameter {}: code {}", parameter, code);
 }
 
 Result<bool> Statement::step() {
@@ -73,7 +73,7 @@ Result<bool> Statement::step() {
 Result<void> Statement::run() {
   const Result<bool> row = step();
   if (!row) return failure(row.error().fault, row.error().what);
-  VOW_CHECK(!row.value(), "rows from \"{}\"", sqlite3_sql(statement_.get()));
+  VOW_CHECK(!row.value(), "unexpected rows from \"{}\"", sqlite3_sql(statement_.get()));
   return {};
 }
 
@@ -94,7 +94,7 @@ Result<std::unique_ptr<Connection>> Connection::open(const std::string& path, in
   sqlite3* handle = nullptr;
   const int code =
       sqlite3_open_v2(path.c_str(), &handle, flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, vfs);
-  VOW_CHECK(handle != nullptr, "no memory to open {}", path);
+  VOW_CHECK(handle != nullptr, "out of memory opening {}", path);
   std::unique_ptr<Connection> connection(new Connection(handle));
   if (code != SQLITE_OK) return sqlite_failure(handle, code, "open the log");
   return connection;
@@ -125,7 +125,7 @@ Result<std::string> Connection::text(std::string_view sql) {
 sqlite3_file& Connection::main_file() {
   sqlite3_file* file = nullptr;
   const int code = sqlite3_file_control(handle_.get(), "main", SQLITE_FCNTL_FILE_POINTER, &file);
-  VOW_CHECK(code == SQLITE_OK && file != nullptr && file->pMethods != nullptr, "no main file: code {}", code);
+  VOW_CHECK(code == SQLITE_OK && file != nullptr && file->pMethods != nullptr, "cannot get the main database file: code {}", code);
   return *file;
 }
 

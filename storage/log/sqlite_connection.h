@@ -1,4 +1,4 @@
-// The part of SQLite's C interface that storage uses, with owners for its handles and our errors.
+// RAII wrappers for the parts of SQLite's C API that storage uses, with errors mapped to storage::Error.
 #pragma once
 
 #include <cstdint>
@@ -12,30 +12,29 @@
 
 namespace vow::storage {
 
-// What an SQLite result code means to a caller of storage:
-//   full, or no file left to open           -> no_space
-//   corrupt, not a database, an SQL error   -> damaged: our SQL is fixed, so the file must be wrong
-//   everything else                         -> failed
-// `system_error` is the errno behind it, or 0.
+// Maps an SQLite result code, and the underlying errno or 0, to a Fault:
+//   disk full, out of file descriptors     -> no_space
+//   corrupt, not a database, SQL error     -> corrupt (the SQL is constant, so the file must be at fault)
+//   anything else                          -> failed
 [[nodiscard]] Fault fault_of_sqlite(int code, int system_error = 0);
 
 class Statement {
  public:
   explicit Statement(sqlite3_stmt* statement) : statement_(statement) {}
 
-  // Bound bytes must outlive the step.
+  // Bound bytes must remain valid until the statement has been stepped.
   void bind(int parameter, std::string_view bytes);
   void bind(int parameter, std::uint64_t number);
 
-  // True while there is a row. A statement that has ended or failed is ready to be used again.
+  // Returns true if a row is available. A statement that has finished or failed is reset automatically.
   [[nodiscard]] Result<bool> step();
-  // Steps a statement that yields no rows.
+  // Executes a statement that returns no rows.
   [[nodiscard]] Result<void> run();
-  // Ends a statement whose remaining rows are not wanted.
+  // Resets the statement, discarding its remaining rows.
   void reset();
 
   [[nodiscard]] std::uint64_t number(int column) const;
-  // Valid until the next step.
+  // The result is valid until the next step().
   [[nodiscard]] std::string_view bytes(int column) const;
 
  private:
@@ -47,18 +46,18 @@ class Statement {
 
 class Connection {
  public:
-  // `flags` are sqlite3_open_v2's; `vfs` null is SQLite's own.
+  // Passes `flags` to sqlite3_open_v2(). A null `vfs` selects the default.
   [[nodiscard]] static Result<std::unique_ptr<Connection>> open(const std::string& path, int flags,
                                                                 const char* vfs);
 
   [[nodiscard]] Result<Statement> prepare(std::string_view sql);
-  // One or more statements without parameters; rows are ignored.
+  // Executes one or more statements without parameters and ignores their rows.
   [[nodiscard]] Result<void> run(const char* sql);
-  // The first column of the first row, as text; empty if there is none.
+  // Returns the first column of the first row as text, or an empty string if there are no rows.
   [[nodiscard]] Result<std::string> text(std::string_view sql);
 
   [[nodiscard]] sqlite3* handle() { return handle_.get(); }
-  // The open main file, for reads below SQLite's pager.
+  // Returns the main database file, for reads that bypass SQLite's pager.
   [[nodiscard]] sqlite3_file& main_file();
 
  private:
@@ -70,10 +69,10 @@ class Connection {
   std::unique_ptr<sqlite3, Close> handle_;
 };
 
-// The connection's last error, with a text that says what was being done.
+// Returns the connection's last error. `operation` completes the phrase "cannot ...".
 [[nodiscard]] Failure<Error> sqlite_failure(sqlite3* handle, int code, std::string_view doing);
 
-// Ends a statement on every way out of a scope.
+// A guard that resets a statement on scope exit.
 class StatementScope {
  public:
   explicit StatementScope(Statement& statement) : statement_(statement) {}

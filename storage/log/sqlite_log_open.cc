@@ -1,4 +1,4 @@
-// How a SqliteLogStore is created and opened, and what is verified before anyone may rely on it.
+// Creation, opening and startup verification of SqliteLogStore.
 #include <fmt/format.h>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -13,7 +13,7 @@ Result<void> check_identity(const Identity& found, const Identity& expected) {
   if (found == expected) return {};
   return failure(
       Fault::wrong_identity,
-      fmt::format("the log belongs to node {} of cell {}, not to node {} of cell {}; point each node at its "
+      fmt::format("the log belongs to node {} of cluster {}, not to node {} of cluster {}; give each node its "
                   "own data directory",
                   found.node.value(), found.cell.value(), expected.node.value(), expected.cell.value()));
 }
@@ -26,7 +26,7 @@ Result<void> SqliteLogStore::create(const LogPlace& place, const Identity& ident
   if (!exists) return Failure{exists.error()};
   if (*exists)
     return failure(Fault::failed,
-                   fmt::format("there is a log in {} already; open it, or choose an empty directory",
+                   fmt::format("a log already exists in {}; open it, or choose an empty directory",
                                place.sqlite_path_prefix));
   LogState state;
   state.identity = identity;
@@ -39,7 +39,7 @@ Result<std::unique_ptr<SqliteLogStore>> SqliteLogStore::open(const LogPlace& pla
   const Result<bool> exists = log_files_exist(place.disk);
   if (!exists) return Failure{exists.error()};
   if (!*exists)
-    return failure(Fault::absent, fmt::format("there is no log in {}; create one", place.sqlite_path_prefix));
+    return failure(Fault::absent, fmt::format("no log found in {}; create one", place.sqlite_path_prefix));
 
   auto connection = connect_to_log(place);
   if (!connection) return Failure{connection.error()};
@@ -95,7 +95,7 @@ Result<void> SqliteLogStore::check_chain(RunTable& runs, const LogState& state) 
     const Result<std::optional<StoredRun>> run = runs.next();
     if (!run) return Failure{run.error()};
     if (!*run) break;
-    // Only the first run may begin before `expected`, because compaction drops whole runs.
+    // Only the first run may start before `expected`, because compaction removes only whole runs.
     const bool follows =
         previous ? (*run)->first == expected && (*run)->previous == *previous : (*run)->first <= expected;
     if (!follows || (*run)->last > state.last.index) return missing_from_database(expected);

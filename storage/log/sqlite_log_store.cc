@@ -10,13 +10,13 @@ namespace vow::storage {
 
 namespace {
 
-// Garbage is removed in portions of this size: smaller ones would touch the same pages again and again,
-// larger ones would make a write wait.
+// Garbage is removed in batches of this size. Smaller batches would rewrite the same pages repeatedly, and
+// larger ones would delay writes.
 constexpr std::uint64_t reclaim_portion_bytes = 256u << 10;
 constexpr std::uint64_t wal_frame_header_bytes = 24;
 
 std::uint64_t frames_max(const LogGeometry& geometry) {
-  // A quarter is left for the transaction that goes over the limit.
+  // Reserve a quarter of the WAL for the transaction that crosses the limit.
   return std::max<std::uint64_t>(1,
                                  geometry.wal_bytes / (geometry.page_bytes + wal_frame_header_bytes) * 3 / 4);
 }
@@ -58,7 +58,7 @@ Result<void> SqliteLogStore::try_write(std::span<const LogWrite> batch) {
   }
   state_ = next;
   ++figures_.commits;
-  // The witness is never extended, so a failure to write it is never a lack of room.
+  // The witness file never grows, so a failure to write it must not be reported as a full disk.
   if (auto done = witness_.note(state_); !done) return failure(Fault::failed, done.error().what);
   return {};
 }
@@ -88,11 +88,11 @@ Result<void> SqliteLogStore::carry_out(const LogWrite& write, LogState& next) {
 }
 
 Result<void> SqliteLogStore::truncate(Index from, LogState& next) {
-  VOW_CHECK(from > next.base.index && from <= next.last.index.next(), "truncating from {} a log of ({}, {}]",
+  VOW_CHECK(from > next.base.index && from <= next.last.index.next(), "cannot truncate from {}: the log is ({}, {}]",
             from.value(), next.base.index.value(), next.last.index.value());
   if (from > next.last.index) return {};
   if (from == next.base.index.next()) {
-    // The chain continues from the entries that are gone. This helps to tell old rows from new ones.
+    // The chain continues from the removed entries, which helps to distinguish stale rows from new ones.
     next.last = next.base;
     return statements_.runs.remove_from(from);
   }
@@ -106,7 +106,7 @@ Result<void> SqliteLogStore::truncate(Index from, LogState& next) {
 Result<void> SqliteLogStore::append(std::span<const Entry> entries, LogState& next) {
   Index expected = next.last.index.next();
   for (const Entry& entry : entries) {
-    VOW_CHECK(entry.index == expected, "entry {} where {} belongs", entry.index.value(), expected.value());
+    VOW_CHECK(entry.index == expected, "cannot append entry {}: expected {}", entry.index.value(), expected.value());
     expected = expected.next();
     reclaim_due_bytes_ += 2 * (entry.payload.size() + sizeof(Entry));
   }
@@ -119,12 +119,12 @@ Result<void> SqliteLogStore::append(std::span<const Entry> entries, LogState& ne
 
 Result<void> SqliteLogStore::compact(const LogPosition& to, LogState& next) {
   VOW_CHECK(next.base.index <= to.index && to.index <= next.last.index,
-            "compacting to {} a log from {} to {}", to.index.value(), next.base.index.value(),
+            "cannot compact to {}: the log is ({}, {}]", to.index.value(), next.base.index.value(),
             next.last.index.value());
   if (to.index == next.base.index) return {};
   const Result<Term> term = statements_.runs.term_at(to.index);
   if (!term) return Failure{term.error()};
-  VOW_CHECK(*term == to.term, "compacting to term {} at {}, which has term {}", to.term.value(),
+  VOW_CHECK(*term == to.term, "cannot compact to term {} at {}, which has term {}", to.term.value(),
             to.index.value(), term->value());
   next.base = to;
   has_garbage_ = true;
@@ -132,8 +132,8 @@ Result<void> SqliteLogStore::compact(const LogPosition& to, LogState& next) {
   return {};
 }
 
-// Each entry that is appended pays for the removal of two old ones, so that garbage cannot pile up and no
-// single write has much to remove.
+// Removes two bytes of garbage for each appended byte, so that garbage cannot accumulate and no single write
+// has much to remove.
 Result<void> SqliteLogStore::reclaim(const LogState& next) {
   if (!has_garbage_ || reclaim_due_bytes_ < reclaim_portion_bytes) return {};
   const Result<bool> has_more = statements_.runs.reclaim(next.base.index, reclaim_due_bytes_);
@@ -149,7 +149,7 @@ Result<void> SqliteLogStore::save(const LogState& next) {
   return statements_.save_state.run();
 }
 
-// SQLite rolls back by itself after some failures, and does not promise after which.
+// SQLite rolls back automatically after some failures, but does not specify which.
 Result<void> SqliteLogStore::roll_back() {
   if (sqlite3_get_autocommit(connection_->handle()) != 0) return {};
   return connection_->run("ROLLBACK");
@@ -170,7 +170,7 @@ Result<void> SqliteLogStore::checkpoint_if_due() {
   return {};
 }
 
-// Removes the frames of a transaction that found no room: wal_scan.h says why they must not stay.
+// Clears the frames of a transaction that hit a full disk. See repair_wal() for why they must be removed.
 Result<void> SqliteLogStore::settle() {
   if (!has_torn_tail_) return {};
   auto wal = place_.disk.open(log_wal_name, Disk::Open::existing);
@@ -184,7 +184,7 @@ Result<void> SqliteLogStore::settle() {
 
 Result<std::vector<Entry>> SqliteLogStore::read(Index first, std::size_t bytes_max) {
   if (broken_) return Failure{*broken_};
-  VOW_CHECK(first > state_.base.index, "reading {} of a log that begins after {}", first.value(),
+  VOW_CHECK(first > state_.base.index, "cannot read entry {}: the log starts after {}", first.value(),
             state_.base.index.value());
   Result<std::vector<Entry>> entries = try_read(first, bytes_max);
   statements_.runs.stop();

@@ -1,19 +1,18 @@
-// The log in SQLite: LogStore's contract on one database file with one connection.
+// An implementation of LogStore on one SQLite database with one connection.
 //
-// write() is one transaction, and so needs one sync of the write-ahead log. It goes through these steps. Each
-// can fail in one way only, so that every failure is reported as what it is:
+// Each write() is one transaction and needs one sync of the write-ahead log (WAL). Its steps are kept
+// separate so that each failure can be classified correctly:
 //
-//   checkpoint    if the write-ahead log is nearly full. No room: the write goes on without it.
-//   transaction   runs of entries and state. No room: rolled back, nothing changed.
-//   witness       commit_witness.h, once the commit is durable.
+//   checkpoint    if the WAL is nearly full; skipped if the disk is full
+//   transaction   writes the runs and the state record; rolled back if the disk is full
+//   witness       updated once the commit is durable (commit_witness.h)
 //
-// After any other failure in one of them the store is broken.
+// Any other failure in these steps breaks the store.
 //
-// Opening verifies everything, in this order: the write-ahead log (wal_scan.h), the structure of the
-// database, the identity, that no acknowledged commit is missing (commit_witness.h), and the whole chain
-// of entries. Only then is anything written. Closing writes nothing.
+// Before it writes anything, open() verifies the WAL (wal_scan.h), the database structure, the identity, the
+// commit count (commit_witness.h) and the whole checksum chain, in that order. Closing writes nothing.
 //
-// docs/formats/log.md has the layout, and why it is so.
+// See docs/formats/log.md for the layout and its rationale.
 #pragma once
 
 #include <memory>
@@ -36,10 +35,10 @@ struct SqliteLogFigures {
 
 class SqliteLogStore final : public LogStore {
  public:
-  // Refuses if there is one already. Leaves it closed: open() is the one way to come by a store.
+  // Creates a store without opening it. Fails if one already exists.
   [[nodiscard]] static Result<void> create(const LogPlace& place, const Identity& identity,
                                            const LogGeometry& geometry = {});
-  // Fault::absent if there is none, Fault::wrong_identity if it is another's.
+  // Returns Fault::not_found if no store exists, and Fault::wrong_identity if it belongs to another node.
   [[nodiscard]] static Result<std::unique_ptr<SqliteLogStore>> open(const LogPlace& place,
                                                                     const Identity& identity);
 
@@ -54,7 +53,7 @@ class SqliteLogStore final : public LogStore {
   [[nodiscard]] const SqliteLogFigures& figures() const { return figures_; }
 
  private:
-  // Statements must go before the connection does.
+  // Statements must be destroyed before the connection.
   struct Statements {
     RunTable runs;
     Statement begin;
@@ -89,10 +88,10 @@ class SqliteLogStore final : public LogStore {
   SqliteLogFigures figures_;
   std::optional<Error> broken_;
 
-  std::uint64_t wal_frames_ = 0;  // that the next checkpoint will copy, at most
+  std::uint64_t wal_frames_ = 0;  // upper bound on the frames that the next checkpoint copies
   std::uint64_t wal_frames_max_;
-  bool has_torn_tail_ = false;  // a transaction found no room and left frames in the write-ahead log
-  bool has_garbage_ = true;     // there may be runs that end at the base or before
+  bool has_torn_tail_ = false;  // a transaction hit a full disk and left frames in the WAL
+  bool has_garbage_ = true;     // runs that end at or before the base may exist
   std::uint64_t reclaim_due_bytes_ = 0;
 };
 

@@ -32,7 +32,7 @@ std::uint32_t little_endian(std::string_view bytes, std::size_t at) {
 
 bool is_zero(std::string_view bytes) { return bytes.find_first_not_of('\0') == std::string_view::npos; }
 
-// SQLite's checksum: two running sums over pairs of words, in the byte order that the header's magic tells.
+// SQLite's WAL checksum: two running sums over pairs of words, in the byte order given by the header's magic.
 struct WalSum {
   bool words_are_big_endian = false;
   std::uint32_t a = 0;
@@ -53,7 +53,7 @@ struct WalSum {
 struct WalHeader {
   std::uint32_t page_bytes = 0;
   std::uint64_t salts = 0;
-  WalSum sum;  // after the header: the frames go on from here
+  WalSum sum;  // the running checksum after the header, which the first frame continues
 };
 
 std::uint64_t salts_at(std::string_view bytes, std::size_t at) {
@@ -75,10 +75,10 @@ std::optional<WalHeader> decode_header(std::string_view bytes) {
 }
 
 Failure<Error> damaged_wal(std::string_view why) {
-  return damage(fmt::format("the write-ahead log is damaged: {}; acknowledged entries would be lost", why));
+  return damage(fmt::format("the write-ahead log is corrupt: {}; acknowledged entries would be lost", why));
 }
 
-// Follows the frames in their order through the file.
+// Validates frames in file order.
 class FrameScan {
  public:
   FrameScan(const WalHeader& header, std::uint64_t size) : header_(header), sum_(header.sum) {
@@ -106,10 +106,10 @@ class FrameScan {
   [[nodiscard]] Result<WalScan> finish() {
     if (commits_beyond_ > 1 && !VOW_INJECTED_BUG(missing_commits_ignored))
       return damaged_wal(
-          fmt::format("frame {} does not follow from the one before it, and {} commits lie beyond, "
-                      "where a crash can leave one at most",
+          fmt::format("frame {} is invalid and is followed by {} commits, but a crash can leave at most "
+                      "one",
                       scan_.frames + 1, commits_beyond_));
-    // Valid frames without their commit are a transaction that was never finished.
+    // Valid frames without a commit frame are an unfinished transaction.
     if (valid_frames_ > scan_.frames) scan_.has_torn_tail = true;
     return scan_;
   }
@@ -124,15 +124,16 @@ class FrameScan {
     return true;
   }
 
-  // A torn write may leave one sector of the older generation and the next of this one. If a sector ends
-  // between a frame's commit mark and its salts, an old mark beside new salts proves nothing.
+  // Returns true if a sector boundary lies between the frame's commit mark and its salts. A torn write can
+  // then combine an older generation's mark with this generation's salts.
   [[nodiscard]] bool may_be_mixed() const {
     constexpr std::uint64_t sector_bytes = 512, mark_at = 4, salts_end_at = 16;
     const std::uint64_t frame_at = header_bytes + (seen_ - 1) * frame_bytes();
     return (frame_at + mark_at) / sector_bytes != (frame_at + salts_end_at - 1) / sector_bytes;
   }
 
-  // One flipped bit in the salts must not hide a commit. Salts of another generation differ in about 16 bits.
+  // Tolerates one flipped bit, which must not hide a commit. Salts of other generations differ in about 16
+  // bits.
   [[nodiscard]] bool is_of_this_generation(std::uint64_t salts) const {
     return std::popcount(salts ^ header_.salts) <= 1;
   }
@@ -146,8 +147,7 @@ class FrameScan {
   bool is_valid_ = true;
 };
 
-// Hands the file to `visit` in pieces of a whole number of `unit`s, from `offset` on; a shorter rest is left
-// out.
+// Passes [offset, end) to `visit` in chunks that are multiples of `unit`. A shorter remainder is skipped.
 template <class Visit>
 Result<void> read_in_pieces(File& file, std::uint64_t offset, std::uint64_t end, std::size_t unit,
                             Visit visit) {
@@ -158,7 +158,7 @@ Result<void> read_in_pieces(File& file, std::uint64_t offset, std::uint64_t end,
     if (!bytes) return Failure{bytes.error()};
     if (bytes->size() != wanted)
       return failure(Fault::failed,
-                     "the write-ahead log could not be read to its end; look for disk errors in the "
+                     "short read from the write-ahead log; look for disk errors in the "
                      "system log before restarting");
     if (auto done = visit(offset, std::string_view(*bytes)); !done) return done;
     offset += wanted;
@@ -169,7 +169,7 @@ Result<void> read_in_pieces(File& file, std::uint64_t offset, std::uint64_t end,
 Result<WalScan> scan_without_header(File& wal, std::uint64_t size) {
   const auto must_be_zero = [](std::uint64_t offset, std::string_view bytes) -> Result<void> {
     if (is_zero(bytes)) return {};
-    return damaged_wal(fmt::format("its header is zero, but near byte {} there is something", offset));
+    return damaged_wal(fmt::format("the header is zeroed but there is data near byte {}", offset));
   };
   if (auto done = read_in_pieces(wal, 0, size, 1, must_be_zero); !done) return Failure{done.error()};
   WalScan scan;
@@ -177,7 +177,7 @@ Result<WalScan> scan_without_header(File& wal, std::uint64_t size) {
   return scan;
 }
 
-// The pages of the first generation in the file, up to its last commit, each in its last version.
+// Collects the latest committed version of each page in the file's first generation.
 class PagesOfFirstGeneration {
  public:
   void add(std::uint64_t offset, std::string_view frame) {
@@ -202,7 +202,7 @@ class PagesOfFirstGeneration {
   std::map<std::uint32_t, std::uint64_t> committed_;
 };
 
-// Calls `visit` with the offset and the bytes of each frame, valid or not.
+// Calls `visit` with the offset and bytes of each frame, valid or not.
 template <class Visit>
 Result<void> for_each_frame(File& wal, std::uint64_t size, std::uint32_t page_bytes, Visit visit) {
   const std::size_t frame_bytes = frame_header_bytes + page_bytes;
@@ -243,11 +243,11 @@ Result<WalScan> scan_wal(File& wal, std::uint32_t page_bytes) {
   const Result<std::string> start = wal.read(0, header_bytes);
   if (!start) return Failure{start.error()};
   if (start->size() != header_bytes)
-    return failure(Fault::failed, "the write-ahead log's header could not be read");
+    return failure(Fault::failed, "short read from the write-ahead log header");
   if (is_zero(*start)) return scan_without_header(wal, *size);
   const std::optional<WalHeader> header = decode_header(*start);
   if (!header) return scan_with_torn_header(wal, *size, page_bytes);
-  if (header->page_bytes != page_bytes) return damaged_wal("its pages have another size");
+  if (header->page_bytes != page_bytes) return damaged_wal("the page size does not match");
 
   FrameScan frames(*header, *size);
   const auto add = [&](std::uint64_t, std::string_view frame) { frames.add(frame); };
@@ -257,7 +257,7 @@ Result<WalScan> scan_wal(File& wal, std::uint32_t page_bytes) {
 
 Result<void> settle_wal(File& wal, const WalScan& scan) {
   if (scan.has_torn_header) {
-    // The frames must go first: behind a header of zeros they would be damage.
+    // Clear the frames first, because frames after a zeroed header would look like corruption.
     if (auto done = write_zeros(wal, header_bytes, scan.size); !done) return done;
     if (auto done = wal.sync(); !done) return done;
     if (auto done = write_zeros(wal, 0, header_bytes); !done) return done;

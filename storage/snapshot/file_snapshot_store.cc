@@ -42,7 +42,7 @@ bool is_newer(const SnapshotId& id, const std::optional<SnapshotId>& than) {
 
 Failure<Error> is_absent(const SnapshotId& id) {
   return failure(Fault::absent,
-                 fmt::format("snapshot {} is not installed; ask for the latest one", names::installed(id)));
+                 fmt::format("snapshot {} is not installed; request the latest one", names::installed(id)));
 }
 
 }  // namespace
@@ -109,7 +109,7 @@ Result<std::string> FileSnapshotStore::read_raw(const SnapshotId& id, std::uint6
   const std::uint64_t wanted = offset < id.size ? std::min<std::uint64_t>(bytes_max, id.size - offset) : 0;
   auto bytes = (*file)->read(offset, wanted);
   if (bytes.ok() && bytes->size() != wanted)
-    return damage(fmt::format("snapshot file {} is shorter than its name says", names::installed(id)));
+    return damage(fmt::format("snapshot file {} is shorter than the size in its name", names::installed(id)));
   return bytes;
 }
 
@@ -121,7 +121,7 @@ void FileSnapshotStore::keep(const std::vector<std::optional<SnapshotId>>& sent)
   std::vector<SnapshotId> kept;
   for (const auto& each : sent) {
     const auto& id = each ? each : newest_;
-    // What is gone cannot be kept.
+    // A snapshot that was already removed cannot be retained.
     if (id && is_needed(*id)) kept.push_back(*id);
   }
   kept_ = std::move(kept);
@@ -147,7 +147,7 @@ Result<std::unique_ptr<File>> FileSnapshotStore::open_installed(const SnapshotId
   auto file = disk_.open(names::installed(id), Disk::Open::existing);
   if (file.ok() || file.error().fault != Fault::absent) return file;
   return damage(
-      fmt::format("snapshot file {} was installed and is gone: somebody removed it", names::installed(id)));
+      fmt::format("snapshot file {} is missing: it was removed after installation", names::installed(id)));
 }
 
 Result<std::optional<SnapshotMeta>> FileSnapshotStore::superseding(const SnapshotId& id) {
@@ -188,7 +188,7 @@ Result<Received> FileSnapshotStore::install_partial() {
   if (auto renamed = disk_.rename(names::partial(id), names::received_temporary); !renamed.ok())
     return Failure{renamed.error()};
   if (auto done = install(whole.file(), names::received_temporary, id); !done.ok()) {
-    // If this fails, the next opening removes it.
+    // If this fails, the next open removes the file.
     (void)disk_.remove(names::received_temporary);
     return Failure{done.error()};
   }
@@ -205,8 +205,8 @@ Result<void> FileSnapshotStore::install(File& file, const std::string& temporary
   if (auto renamed = disk_.rename(temporary, name); !renamed.ok()) return renamed;
   auto name_synced = VOW_INJECTED_BUG(snapshot_name_not_synced) ? Result<void>() : disk_.sync_directory();
   if (!name_synced.ok()) {
-    // Take the name back: it is unknown whether the disk has it, and the next process must not take the file
-    // for installed. A name that was there before may stay, since it held nothing better.
+    // Undo the rename. It may not be durable, so the next process must not consider the file installed. If
+    // the name existed before, it can stay, because the previous file was corrupt.
     if (newest_ != id) (void)disk_.rename(name, temporary);
     return name_synced;
   }
@@ -216,7 +216,7 @@ Result<void> FileSnapshotStore::install(File& file, const std::string& temporary
 }
 
 void FileSnapshotStore::remove_outdated() {
-  // The newest one is durable, so nothing depends on these removals. The next opening repeats what fails.
+  // The latest snapshot is durable, so these removals may fail. The next open retries them.
   if (partial_ && !is_newer(partial_->id(), newest_)) partial_.reset();
   const auto all = disk_.list();
   if (!all.ok()) return;
@@ -232,7 +232,7 @@ void FileSnapshotStore::remove_outdated() {
 void FileSnapshotStore::drop_partial() {
   const std::string name = names::partial(partial_->id());
   partial_.reset();
-  // If this fails, what is left is verified before it is taken up.
+  // If this fails, the remaining file is verified before it is resumed.
   (void)disk_.remove(name);
 }
 

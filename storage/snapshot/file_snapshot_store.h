@@ -1,27 +1,27 @@
-// Snapshots as files on a Disk; the format is in docs/formats/snapshot.md, the names in snapshot_names.h.
+// A SnapshotStore that keeps snapshots as files on a Disk. See docs/formats/snapshot.md for the format and
+// snapshot_names.h for the file names.
 //
-// How a snapshot becomes installed, and what a crash leaves at each step
+//   Installation step                 State after a crash
+//   write under a temporary name      a temporary file, which the next open removes
+//   sync the file                     the same
+//   rename to the final name          either the old snapshot or the new one
+//   sync the directory (installed)    the new snapshot
+//   remove older snapshots            the new snapshot; the next open removes old files that reappear
 //
-//   written under a temporary name       a stray temporary, removed when the store is next opened
-//   file synced                          the same
-//   renamed to its final name            either the older snapshot or this one
-//   directory synced: it is installed    this one
-//   older ones removed                   this one; older ones that reappear are removed when next opened
+// Older snapshots that are retained for peers are removed later. They are accessible only through read_raw().
 //
-// Older ones that are kept for peers are removed later. Only their raw bytes are still read.
+// Opening syncs the directory before removing anything, because a process that died after the rename may have
+// left a name that exists only in the page cache.
 //
-// Opening syncs the directory before it removes anything, since a process that died after the rename may have
-// left a name that only the page cache knows.
+// A complete and verified received file is renamed before it is synced, so that it is no longer a partial
+// file. If the sync fails, its pages are marked clean, and a later process must not resume the file and trust
+// a second sync.
 //
-// A received file that is complete and verified is renamed before it is synced, so that it no longer counts
-// as a partial one. If that sync fails, its pages count as clean, and a later process must not take the file
-// up and believe a second sync.
+// latest() verifies the header, the footer, and that they match the file name. SnapshotReader::next()
+// verifies each chunk as it is read. A received file is fully verified before installation. read_raw() leaves
+// verification to the peer.
 //
-// latest() verifies the header and the footer, and that they match the file's name. SnapshotReader::next()
-// verifies what lies between as it is read, and a received file is verified as a whole before it is
-// installed. read_raw() verifies nothing: the peer does.
-//
-// A damaged snapshot stays the latest, and is reported as damaged, until a newer one or the same file
+// A corrupt snapshot remains the latest, and is reported as corrupt, until a newer snapshot or an intact copy
 // replaces it.
 #pragma once
 
@@ -38,7 +38,7 @@ namespace vow::storage {
 
 class FileSnapshotStore final : public SnapshotStore {
  public:
-  // The disk must outlive the store, and the store its writers.
+  // The disk must outlive the store, and the store must outlive its writers.
   [[nodiscard]] static Result<std::unique_ptr<FileSnapshotStore>> open_on(Disk& disk);
 
   [[nodiscard]] Result<std::optional<SnapshotMeta>> latest() override;
@@ -56,23 +56,23 @@ class FileSnapshotStore final : public SnapshotStore {
   explicit FileSnapshotStore(Disk& disk) : disk_(disk) {}
 
   [[nodiscard]] Result<void> clean_up();
-  // The newest, or kept for a peer.
+  // Returns true if the snapshot is the latest or is retained for a peer.
   [[nodiscard]] bool is_needed(const SnapshotId& id) const;
   [[nodiscard]] Result<std::unique_ptr<File>> open_installed(const SnapshotId& id);
-  // The installed snapshot that makes this one unnecessary, verified as a whole. None if this one is newer,
-  // or is the same file and repairs a damaged one.
+  // Returns the installed snapshot, fully verified, if it makes `id` redundant. Returns nullopt if `id` is
+  // newer, or is the same snapshot and can replace a corrupt file.
   [[nodiscard]] Result<std::optional<SnapshotMeta>> superseding(const SnapshotId& id);
-  // Drops the partial file of any other snapshot.
+  // Opens or creates the partial file for `id` and removes all other partial files.
   [[nodiscard]] Result<void> take_up_partial(const SnapshotId& id);
   [[nodiscard]] Result<Received> install_partial();
-  // Installs the file that has this temporary name.
+  // Installs the file named `temporary`.
   [[nodiscard]] Result<void> install(File& file, const std::string& temporary, const SnapshotId& id);
   void remove_outdated();
   void drop_partial();
 
   Disk& disk_;
-  std::optional<SnapshotId> newest_;  // installed; its file may be damaged
-  std::vector<SnapshotId> kept_;      // for peers; may hold the newest one, too
+  std::optional<SnapshotId> newest_;  // installed, but its file may be corrupt
+  std::vector<SnapshotId> kept_;      // retained for peers; may include newest_
   std::optional<PartialSnapshot> partial_;
   bool writing_ = false;
 };

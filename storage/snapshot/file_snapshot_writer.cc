@@ -8,12 +8,12 @@ namespace format = snapshot_format;
 
 Result<std::unique_ptr<SnapshotWriter>> FileSnapshotWriter::begin(FileSnapshotStore& store, LogPosition at,
                                                                   std::string_view configuration) {
-  VOW_CHECK(!store.writing_, "a snapshot is being written already");
+  VOW_CHECK(!store.writing_, "another snapshot is already being written");
   auto file = store.disk_.open(snapshot_names::written_temporary, Disk::Open::create);
   if (!file.ok()) return Failure{file.error()};
   std::unique_ptr<FileSnapshotWriter> writer(
       new FileSnapshotWriter(store, std::move(file).value(), at, configuration));
-  // What an earlier writer could not remove may still be there.
+  // An earlier writer may have failed to remove the file.
   if (auto emptied = writer->file_->truncate(0); !emptied.ok()) return Failure{emptied.error()};
   if (auto written = writer->write(format::encode_header(at, configuration)); !written.ok())
     return Failure{written.error()};
@@ -28,7 +28,7 @@ FileSnapshotWriter::FileSnapshotWriter(FileSnapshotStore& store, std::unique_ptr
 
 FileSnapshotWriter::~FileSnapshotWriter() {
   store_.writing_ = false;
-  // If this fails, the next opening removes it.
+  // If this fails, the next open removes the file.
   if (!installed_) (void)store_.disk_.remove(snapshot_names::written_temporary);
 }
 
@@ -54,7 +54,7 @@ Result<SnapshotMeta> FileSnapshotWriter::finish() {
   return meta;
 }
 
-// One sync for everything at the end would keep the disk, and so the log on it, busy for too long at once.
+// Syncs incrementally. One large sync at the end would stall log writes on the same disk.
 Result<void> FileSnapshotWriter::sync_some() {
   if (size_ - synced_ < sync_every_bytes) return {};
   auto synced = file_->sync();
@@ -64,7 +64,7 @@ Result<void> FileSnapshotWriter::sync_some() {
 }
 
 Result<void> FileSnapshotWriter::write(const std::string& record) {
-  VOW_CHECK(!over_, "this snapshot has failed, or is finished");
+  VOW_CHECK(!over_, "the snapshot writer has already failed or finished");
   auto written = file_->write(size_, record);
   over_ = !written.ok();
   if (over_) return written;

@@ -1,5 +1,5 @@
-// A snapshot on its way from the local state machine into a FileSnapshotStore. After any failure it can only
-// be destroyed; where the fault was Fault::no_space, another may be begun when there is room.
+// Writes a snapshot of the local state machine to a FileSnapshotStore. After a failure the writer can only be
+// destroyed. After Fault::no_space, a new writer may be started once space is available.
 #pragma once
 
 #include <memory>
@@ -13,7 +13,7 @@ namespace vow::storage {
 
 class FileSnapshotWriter final : public SnapshotWriter {
  public:
-  // Begins a new, empty file under snapshot_names::written_temporary.
+  // Starts an empty file named snapshot_names::written_temporary.
   [[nodiscard]] static Result<std::unique_ptr<SnapshotWriter>> begin(FileSnapshotStore& store, LogPosition at,
                                                                      std::string_view configuration);
   ~FileSnapshotWriter() override;
@@ -21,7 +21,7 @@ class FileSnapshotWriter final : public SnapshotWriter {
   FileSnapshotWriter& operator=(const FileSnapshotWriter&) = delete;
 
   [[nodiscard]] Result<void> append(std::string_view chunk) override;
-  // If the store has meanwhile got a snapshot that is no older, the answer is that one.
+  // Returns the installed snapshot instead if the store has meanwhile received one that is at least as new.
   [[nodiscard]] Result<SnapshotMeta> finish() override;
 
  private:
@@ -38,9 +38,9 @@ class FileSnapshotWriter final : public SnapshotWriter {
   std::string configuration_;
   std::uint64_t size_ = 0;
   std::uint64_t synced_ = 0;
-  std::uint64_t checksum_ = 0;  // of the last record
+  std::uint64_t checksum_ = 0;  // checksum of the last record
   snapshot_format::Totals totals_;
-  bool over_ = false;  // failed, or finished
+  bool over_ = false;  // failed or finished
   bool installed_ = false;
 };
 

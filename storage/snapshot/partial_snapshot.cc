@@ -6,7 +6,7 @@
 namespace vow::storage {
 namespace {
 
-// How many bytes from the front are whole records of the file with this id.
+// Returns the length of the prefix that consists of intact records of snapshot `id`.
 Result<std::uint64_t> intact_bytes(File& file, const SnapshotId& id) {
   auto scan = SnapshotScan::begin(file, snapshot_names::partial(id));
   if (!scan.ok()) {

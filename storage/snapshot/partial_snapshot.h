@@ -1,7 +1,7 @@
-// The bytes of a peer's snapshot file that are here so far, under a name that holds the file's id.
+// The received prefix of a peer's snapshot file, stored under a name that contains the snapshot ID.
 //
-// They are not synced as they come. Instead, taking up a partial file after a restart verifies what is there
-// and keeps the records that are whole, so that a power loss costs bytes to be sent again and nothing else.
+// Received bytes are not synced. Instead, resuming after a restart verifies the file and keeps only intact
+// records, so a power loss merely causes some bytes to be sent again.
 #pragma once
 
 #include <cstdint>
@@ -15,14 +15,14 @@ namespace vow::storage {
 
 class PartialSnapshot {
  public:
-  // Continues with what is already there of this file, or begins it.
+  // Opens the existing partial file for `id`, or creates one.
   [[nodiscard]] static Result<PartialSnapshot> take_up(Disk& disk, const SnapshotId& id);
 
   [[nodiscard]] const SnapshotId& id() const { return id_; }
-  // How many bytes are here, and so the offset of the next one.
+  // Returns the number of bytes received, which is the offset of the next byte.
   [[nodiscard]] std::uint64_t size() const { return size_; }
   [[nodiscard]] bool is_complete() const { return size_ == id_.size; }
-  // Bytes beyond the end of the file are left out. A failure leaves size() as it is.
+  // Ignores bytes beyond the snapshot's size. On failure, size() is unchanged.
   [[nodiscard]] Result<void> append(std::string_view bytes);
   [[nodiscard]] File& file() { return *file_; }
 

@@ -30,7 +30,7 @@ std::string encode_preamble() {
 }  // namespace
 
 std::string encode_header(LogPosition at, std::string_view configuration) {
-  VOW_CHECK(configuration.size() <= configuration_bytes_max, "a configuration of {} bytes",
+  VOW_CHECK(configuration.size() <= configuration_bytes_max, "configuration too large: {} bytes",
             configuration.size());
   const std::string preamble = encode_preamble();
   ByteWriter header;
@@ -41,7 +41,7 @@ std::string encode_header(LogPosition at, std::string_view configuration) {
 }
 
 std::string encode_chunk(std::string_view content, std::uint64_t seed) {
-  VOW_CHECK(content.size() <= chunk_bytes_max, "a snapshot chunk of {} bytes", content.size());
+  VOW_CHECK(content.size() <= chunk_bytes_max, "snapshot chunk too large: {} bytes", content.size());
   ByteWriter chunk;
   chunk.u8(static_cast<std::uint8_t>(RecordKind::chunk));
   chunk.bytes(content);

@@ -30,7 +30,7 @@ std::optional<SnapshotId> parse_installed(const std::string& name) {
     std::from_chars(begin, begin + digits, numbers[i], 16);
   }
   const SnapshotId id{{Index(numbers[0]), Term(numbers[1])}, numbers[2], numbers[3]};
-  // This also finds what was not a number, or was not written as we write it.
+  // The round trip also rejects invalid digits and non-canonical spellings.
   return installed(id) == name ? std::optional(id) : std::nullopt;
 }
 

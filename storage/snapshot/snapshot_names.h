@@ -1,5 +1,5 @@
-// The names that a snapshot store gives its files. A file's id is in its name, so that what is there after a
-// crash explains itself, and a file that is not what its name says is known to be damaged.
+// File names of the snapshot store. A name contains the snapshot ID, so files can be identified after a
+// crash, and a file that does not match its name is known to be corrupt.
 #pragma once
 
 #include <optional>
@@ -9,12 +9,12 @@
 
 namespace vow::storage::snapshot_names {
 
-// A file under one of these names is unfinished, and worth nothing after a crash.
+// Temporary files, which are discarded after a crash.
 inline constexpr const char* written_temporary = "snapshot-written.tmp";
 inline constexpr const char* received_temporary = "snapshot-received.tmp";
 
 [[nodiscard]] std::string installed(const SnapshotId& id);
-// The bytes of a peer's file so far.
+// Returns the name of a partially received snapshot.
 [[nodiscard]] std::string partial(const SnapshotId& id);
 
 [[nodiscard]] std::optional<SnapshotId> parse_installed(const std::string& name);

@@ -12,11 +12,11 @@ namespace format = snapshot_format;
 namespace {
 
 Failure<Error> damaged(std::string_view name, std::uint64_t position, std::string_view what) {
-  return damage(fmt::format("snapshot file {} is damaged at byte {}: {}", name, position, what));
+  return damage(fmt::format("snapshot file {} is corrupt at byte {}: {}", name, position, what));
 }
 
 Failure<Error> is_another(const SnapshotId& id) {
-  return damaged(snapshot_names::installed(id), 0, "its size, position or digest is not what its name says");
+  return damaged(snapshot_names::installed(id), 0, "the size, position or digest does not match the file name");
 }
 
 }  // namespace
@@ -35,23 +35,23 @@ Result<void> SnapshotScan::read_header() {
   if (!fixed.ok()) return Failure{fixed.error()};
   const std::string preamble = fixed->substr(0, format::preamble_bytes);
   const auto version = format::decode_preamble(preamble);
-  if (!version) return damage("it does not begin as a snapshot does");
+  if (!version) return damage("invalid preamble");
   if (*version != format::version)
     return failure(
         Fault::wrong_version,
-        fmt::format("snapshot file {} has format version {}, this Vow reads version {}; run the Vow that "
-                    "wrote it, or a later one",
+        fmt::format("snapshot file {} has format version {}, but this version of Vow supports {}; run the "
+                    "version that wrote it, or a later one",
                     name_, *version, format::version));
   ByteReader numbers(std::string_view(*fixed).substr(format::preamble_bytes));
   const LogPosition at{Index(numbers.u64()), Term(numbers.u64())};
   const std::uint32_t configuration_bytes = numbers.u32();
-  if (configuration_bytes > format::configuration_bytes_max) return damage("its configuration is too long");
+  if (configuration_bytes > format::configuration_bytes_max) return damage("the configuration is too long");
 
   const auto whole = peek(fixed->size() + configuration_bytes + format::checksum_bytes);
   if (!whole.ok()) return Failure{whole.error()};
   if (!format::is_intact(std::string_view(*whole).substr(format::preamble_bytes),
                          format::preamble_seed(preamble)))
-    return damage("the header does not match its checksum");
+    return damage("header checksum mismatch");
   accept(*whole);
   at_ = at;
   configuration_ = whole->substr(fixed->size(), configuration_bytes);
@@ -71,7 +71,7 @@ Result<std::optional<std::string>> SnapshotScan::next() {
       if (auto footer = read_footer(); !footer.ok()) return Failure{footer.error()};
       return std::optional<std::string>();
   }
-  return damage("neither a chunk nor the footer begins here");
+  return damage("unknown record kind");
 }
 
 Result<std::string> SnapshotScan::read_chunk(const std::string& frame) {
@@ -79,7 +79,7 @@ Result<std::string> SnapshotScan::read_chunk(const std::string& frame) {
   if (length > format::chunk_bytes_max) return damage("a chunk is too long");
   const auto record = peek(format::frame_bytes + length + format::checksum_bytes);
   if (!record.ok()) return Failure{record.error()};
-  if (!format::is_intact(*record, checksum_)) return damage("a chunk does not match its checksum");
+  if (!format::is_intact(*record, checksum_)) return damage("chunk checksum mismatch");
   accept(*record);
   ++totals_.chunks;
   totals_.bytes += length;
@@ -89,9 +89,9 @@ Result<std::string> SnapshotScan::read_chunk(const std::string& frame) {
 Result<void> SnapshotScan::read_footer() {
   const auto record = peek(format::footer_bytes);
   if (!record.ok()) return Failure{record.error()};
-  if (!format::is_intact(*record, checksum_)) return damage("the footer does not match its checksum");
-  if (format::decode_footer(*record) != totals_) return damage("the totals are not those of the chunks");
-  if (position_ + record->size() != size_) return damage("bytes follow the footer");
+  if (!format::is_intact(*record, checksum_)) return damage("footer checksum mismatch");
+  if (format::decode_footer(*record) != totals_) return damage("the footer totals do not match the chunks");
+  if (position_ + record->size() != size_) return damage("trailing bytes after the footer");
   accept(*record);
   return {};
 }
@@ -102,9 +102,9 @@ SnapshotMeta SnapshotScan::meta() const {
 }
 
 Result<std::string> SnapshotScan::peek(std::size_t bytes) {
-  if (bytes > size_ - position_) return damage("it ends too early");
+  if (bytes > size_ - position_) return damage("unexpected end of file");
   auto found = file_->read(position_, bytes);
-  if (found.ok() && found->size() != bytes) return damage("it became shorter while it was read");
+  if (found.ok() && found->size() != bytes) return damage("the file shrank while it was being read");
   return found;
 }
 
@@ -141,12 +141,12 @@ Result<SnapshotMeta> verify_ends(File& file, const SnapshotId& id) {
   const auto tail = file.read(id.size - tail_bytes, tail_bytes);
   if (!tail.ok()) return Failure{tail.error()};
   if (tail->size() != tail_bytes)
-    return damaged(name, id.size - tail_bytes, "it became shorter while it was read");
+    return damaged(name, id.size - tail_bytes, "the file shrank while it was being read");
   const std::string_view footer = std::string_view(*tail).substr(format::checksum_bytes);
   const std::uint64_t seed =
       format::stored_checksum(std::string_view(*tail).substr(0, format::checksum_bytes));
   if (!format::is_intact(footer, seed) || !format::decode_footer(footer))
-    return damaged(name, id.size - footer.size(), "the footer does not match its checksum");
+    return damaged(name, id.size - footer.size(), "footer checksum mismatch");
   if (format::stored_checksum(footer) != id.digest) return is_another(id);
   return SnapshotMeta{id, scan->configuration()};
 }

@@ -1,5 +1,4 @@
-// Reads a snapshot file and trusts nothing in it. Bytes are returned only after their checksum, which is
-// chained to everything before it, has been verified.
+// Verifying reader for snapshot files. Data is returned only after its chained checksum has been verified.
 #pragma once
 
 #include <cstdint>
@@ -12,18 +11,18 @@
 
 namespace vow::storage {
 
-// From the header over the chunks to the footer. The file must outlive the scan.
+// A sequential scan of the header, the chunks and the footer. The file must outlive the scan.
 class SnapshotScan {
  public:
-  // Verifies the header. The name is only used in messages.
+  // Verifies the header. The name is used only in error messages.
   [[nodiscard]] static Result<SnapshotScan> begin(File& file, std::string name);
 
-  // The next chunk; none once the footer has been verified and the file ends there.
+  // Returns the next chunk, or nullopt after verifying the footer and that the file ends there.
   [[nodiscard]] Result<std::optional<std::string>> next();
 
-  // Every byte before this one has been verified.
+  // Returns the number of bytes verified so far.
   [[nodiscard]] std::uint64_t position() const { return position_; }
-  // What the file is. To be called only after next() has found the end.
+  // Returns the snapshot's metadata. Requires that next() has reached the end.
   [[nodiscard]] SnapshotMeta meta() const;
   [[nodiscard]] LogPosition at() const { return at_; }
   [[nodiscard]] const std::string& configuration() const { return configuration_; }
@@ -33,7 +32,7 @@ class SnapshotScan {
   [[nodiscard]] Result<void> read_header();
   [[nodiscard]] Result<std::string> read_chunk(const std::string& frame);
   [[nodiscard]] Result<void> read_footer();
-  // Reads exactly this many bytes after the verified ones.
+  // Reads exactly `bytes` bytes after the verified prefix.
   [[nodiscard]] Result<std::string> peek(std::size_t bytes);
   void accept(std::string_view record);
   [[nodiscard]] Failure<Error> damage(std::string_view what) const;
@@ -42,16 +41,16 @@ class SnapshotScan {
   std::string name_;
   std::uint64_t size_ = 0;
   std::uint64_t position_ = 0;
-  std::uint64_t checksum_ = 0;  // the last one verified
+  std::uint64_t checksum_ = 0;  // the last verified checksum
   snapshot_format::Totals totals_;
   LogPosition at_;
   std::string configuration_;
 };
 
-// Reads all of it. Fault::damaged unless it is, byte for byte, the file that the id names.
+// Reads the whole file. Returns Fault::corrupt unless it is exactly the snapshot `id`.
 [[nodiscard]] Result<SnapshotMeta> verify_whole(File& file, const SnapshotId& id);
-// Reads the header and the footer, and checks that size, position and digest are those of the id. Damage
-// between the two is left for next() to find.
+// Verifies the header and the footer, and that the size, position and digest match `id`. Corruption of the
+// chunks is left for next() to detect.
 [[nodiscard]] Result<SnapshotMeta> verify_ends(File& file, const SnapshotId& id);
 
 }  // namespace vow::storage

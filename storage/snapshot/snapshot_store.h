@@ -1,14 +1,14 @@
-// The port behind which a node keeps snapshots of its state machine.
+// Interface for persisting snapshots of a node's state machine.
 //
-// A snapshot is a file: a header (position, configuration), chunks each with a checksum chained to the one
-// before, and a footer with the totals. It is either installed, and then complete, verified and durable, or
-// it is not there. Installing a newer one removes older ones. A snapshot that no longer matches its checksums
-// answers Fault::damaged to who loads it, never other bytes. (A peer that is sent it verifies it itself.)
+// A snapshot is a file with a header (position and configuration), chunks with chained checksums, and a
+// footer with totals. Installation is atomic: an installed snapshot is complete, verified and durable.
+// Installing a snapshot removes older ones. Loading a snapshot that fails its checksums returns
+// Fault::corrupt, never wrong data. A peer verifies the snapshots that it receives.
 //
-// An installed snapshot was either written from the local state machine (begin) or received as the bytes of a
-// peer's file (receive). Receiving may be interrupted and continued, even after a restart.
+// A snapshot is either written from the local state machine (begin) or received as the raw bytes of a peer's
+// file (receive). An interrupted transfer can be resumed, even after a restart.
 //
-// A store is used by one thread at a time.
+// Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -23,42 +23,42 @@
 
 namespace vow::storage {
 
-// Names one snapshot file, byte for byte: two files with one id are equal.
+// Identifies a snapshot file. Files with the same ID are identical.
 struct SnapshotId {
-  LogPosition at;            // the last entry whose effect it holds
-  std::uint64_t size = 0;    // of the file
-  std::uint64_t digest = 0;  // of the file's bytes
+  LogPosition at;            // the last entry that the snapshot covers
+  std::uint64_t size = 0;    // file size
+  std::uint64_t digest = 0;  // checksum of the file
   bool operator==(const SnapshotId&) const = default;
 };
 
 struct SnapshotMeta {
   SnapshotId id;
-  std::string configuration;  // the members as of id.at, in the form of a configuration entry's payload
+  std::string configuration;  // as of id.position, encoded like the payload of a configuration entry
   bool operator==(const SnapshotMeta&) const = default;
 };
 
-// A snapshot being written. Destroyed before finish(), it leaves nothing behind.
+// A snapshot being written. Destroying the writer before finish() discards the snapshot.
 class SnapshotWriter {
  public:
   virtual ~SnapshotWriter() = default;
   [[nodiscard]] virtual Result<void> append(std::string_view chunk) = 0;
-  // Syncs, installs atomically, removes older snapshots.
+  // Syncs the snapshot, installs it atomically, and removes older snapshots.
   [[nodiscard]] virtual Result<SnapshotMeta> finish() = 0;
 };
 
-// The content of an installed snapshot, chunk by chunk as it was written.
+// A reader of an installed snapshot, which returns the chunks as they were written.
 class SnapshotReader {
  public:
   virtual ~SnapshotReader() = default;
   [[nodiscard]] virtual const SnapshotMeta& meta() const = 0;
-  // The next chunk, verified; none at the end, which is reached only if the totals agree.
+  // Returns the next verified chunk, or nullopt at the end once the totals have been verified.
   [[nodiscard]] virtual Result<std::optional<std::string>> next() = 0;
 };
 
-// What has become of the bytes of a peer's file.
+// The progress of receiving a peer's snapshot.
 struct Received {
-  std::uint64_t offset = 0;  // the peer should go on from here
-  // Set once the whole file is here, verified and installed.
+  std::uint64_t offset = 0;  // the offset that the peer should send next
+  // Set once the whole file has been received, verified and installed.
   std::optional<SnapshotMeta> installed;
 };
 
@@ -66,24 +66,24 @@ class SnapshotStore {
  public:
   virtual ~SnapshotStore() = default;
 
-  // The newest installed snapshot; none if there never was one.
+  // Returns the latest installed snapshot, or nullopt if there has never been one.
   [[nodiscard]] virtual Result<std::optional<SnapshotMeta>> latest() = 0;
   [[nodiscard]] virtual Result<std::unique_ptr<SnapshotReader>> open(const SnapshotId& id) = 0;
 
   [[nodiscard]] virtual Result<std::unique_ptr<SnapshotWriter>> begin(LogPosition at,
                                                                       std::string_view configuration) = 0;
 
-  // The raw bytes of an installed snapshot's file, for a peer. Fault::absent once a newer one has replaced
-  // it, unless it is kept.
+  // Returns raw bytes of an installed snapshot's file, for a peer. Returns Fault::not_found if the snapshot
+  // has been replaced and is not retained.
   [[nodiscard]] virtual Result<std::string> read_raw(const SnapshotId& id, std::uint64_t offset,
                                                      std::size_t bytes_max) = 0;
-  // These are being sent to peers; none stands for the latest as of now. They stay when newer ones are
-  // installed, until a later call no longer names them. They do not survive a restart.
+  // Retains the snapshots that are being sent to peers, even if newer ones are installed, until a later call
+  // omits them or the process restarts. nullopt means the current latest snapshot.
   virtual void keep(const std::vector<std::optional<SnapshotId>>& sent) = 0;
-  // Takes bytes of a peer's file. Bytes at an unexpected offset change nothing; the answer says which offset
-  // is expected. If the id is not that of the last call, the bytes of the other file are discarded. A
-  // complete file that fails its checks is discarded (offset 0 again). If the snapshot is no newer than
-  // latest(), the answer is latest() as installed.
+  // Stores bytes of a peer's file and returns the next expected offset. Bytes at any other offset are
+  // ignored. A new `id` discards the previous partial file. A complete file that fails verification is
+  // discarded, and the offset returns to 0. If the snapshot is not newer than latest(), reports latest() as
+  // installed.
   [[nodiscard]] virtual Result<Received> receive(const SnapshotId& id, std::uint64_t offset,
                                                  std::string_view bytes) = 0;
 };

@@ -3,4 +3,4 @@ vow_test(node
   DEPENDS node test_support
   LABELS asan)
 
-    vow_test(node_threads SOURCES threads_test.cc DEPENDS node test_support LABELS asan tsan)
+vow_test(node_threads SOURCES threads_test.cc DEPENDS node test_support LABELS asan tsan)

@@ -41,36 +41,36 @@ class Boot : public ::testing::Test {
   JournalMachine machine;
 };
 
-TEST_F(Boot, ADiskThatWasNeverGivenABeginningIsRefused) {
+TEST_F(Boot, RecoveryFailsWithoutBootstrap) {
   const auto restored = recover(log, *snapshots, machine);
   ASSERT_FALSE(restored.ok());
   EXPECT_EQ(restored.error().fault, Fault::absent);
 }
 
-TEST_F(Boot, ANewNodeBeginsWithItsFirstMembers) {
+TEST_F(Boot, InitialMemberStartsWithConfiguration) {
   ASSERT_TRUE(bootstrap(*snapshots, machine, members()).ok());
   const auto restored = recover(log, *snapshots, machine);
   ASSERT_TRUE(restored.ok()) << restored.error().what;
   EXPECT_EQ(restored->configuration, members());
-  EXPECT_EQ(restored->snapshot, at(1, 1)) << "where no node that is added later begins";
+  EXPECT_EQ(restored->snapshot, at(1, 1)) << "must be ahead of any node that joins later";
   EXPECT_TRUE(restored->entries.empty());
 }
 
-TEST_F(Boot, ANodeThatIsAddedLaterBeginsBeforeThem) {
+TEST_F(Boot, JoiningNodeStartsAtIndexZero) {
   ASSERT_TRUE(bootstrap(*snapshots, machine, {}).ok());
   const auto restored = recover(log, *snapshots, machine);
   ASSERT_TRUE(restored.ok()) << restored.error().what;
   EXPECT_EQ(restored->snapshot, at(0, 0));
 }
 
-TEST_F(Boot, ADiskThatBelongsToANodeIsNotGivenASecondBeginning) {
+TEST_F(Boot, RejectsSecondBootstrap) {
   ASSERT_TRUE(bootstrap(*snapshots, machine, members()).ok());
   const auto again = bootstrap(*snapshots, machine, {});
   ASSERT_FALSE(again.ok());
   EXPECT_EQ(again.error().fault, Fault::wrong_identity);
 }
 
-TEST_F(Boot, FindsTheStateAndTheLogBehindIt) {
+TEST_F(Boot, RecoversSnapshotAndLog) {
   append(1, 9, 2);
   snapshot(at(5, 2), "state at 5");
   const auto restored = recover(log, *snapshots, machine);
@@ -82,29 +82,29 @@ TEST_F(Boot, FindsTheStateAndTheLogBehindIt) {
   EXPECT_EQ(restored->hard_state, (storage::HardState{Term(2), NodeId(1)}));
 }
 
-// The crash came after a received snapshot was installed and before the log was restarted behind it.
-TEST_F(Boot, ALogThatEndsBeforeTheSnapshotIsRestartedThere) {
+// Simulates a crash after a received snapshot was installed but before the log was restarted.
+TEST_F(Boot, RestartsLogThatEndsBeforeSnapshot) {
   append(1, 3, 1);
   snapshot(at(10, 4), "state at 10");
   const auto restored = recover(log, *snapshots, machine);
   ASSERT_TRUE(restored.ok()) << restored.error().what;
   EXPECT_EQ(restored->log_base, at(10, 4));
   EXPECT_TRUE(restored->entries.empty());
-  EXPECT_EQ(log.base(), at(10, 4)) << "durably";
-  EXPECT_EQ(restored->hard_state.term, Term(4)) << "its entries' term may be newer than the term on disk";
+  EXPECT_EQ(log.base(), at(10, 4)) << "the restart must be persisted";
+  EXPECT_EQ(restored->hard_state.term, Term(4)) << "the snapshot's term may exceed the persisted term";
   EXPECT_TRUE(restored->hard_state.vote.is_zero());
 }
 
-TEST_F(Boot, ALogThatContradictsTheSnapshotIsRestartedToo) {
+TEST_F(Boot, RestartsLogThatConflictsWithSnapshot) {
   append(1, 20, 1);
   snapshot(at(10, 4), "state at 10");
   const auto restored = recover(log, *snapshots, machine);
   ASSERT_TRUE(restored.ok()) << restored.error().what;
   EXPECT_EQ(restored->log_base, at(10, 4));
-  EXPECT_TRUE(restored->entries.empty()) << "what lies beyond was never committed";
+  EXPECT_TRUE(restored->entries.empty()) << "the later entries were never committed";
 }
 
-TEST_F(Boot, ALogThatBeginsAfterTheSnapshotHasLostSomething) {
+TEST_F(Boot, ReportsGapBetweenSnapshotAndLog) {
   append(1, 9, 2);
   snapshot(at(3, 2), "state at 3");
   LogWrite compact;
@@ -115,8 +115,8 @@ TEST_F(Boot, ALogThatBeginsAfterTheSnapshotHasLostSomething) {
   EXPECT_EQ(restored.error().fault, Fault::damaged);
 }
 
-TEST_F(Boot, ASnapshotOfAnotherMachineIsRefused) {
-  snapshot(at(1, 1), "nonsense");
+TEST_F(Boot, RejectsUndecodableSnapshot) {
+  snapshot(at(1, 1), "invalid");
   const auto restored = recover(log, *snapshots, machine);
   ASSERT_FALSE(restored.ok());
   EXPECT_EQ(restored.error().fault, Fault::damaged);

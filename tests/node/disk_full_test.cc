@@ -1,4 +1,4 @@
-// A node whose disk takes nothing just now, or that can open no file, goes on as soon as that has passed.
+// Tests that a node recovers from a full disk and from running out of file descriptors.
 #include <deque>
 #include <utility>
 #include <vector>
@@ -15,7 +15,7 @@
 namespace vow::node {
 namespace {
 
-// A node that was added, and its disk, whose snapshot lane works when it is told to.
+// A joining node with a disk whose snapshot lane runs only on request.
 class NoRoom : public ::testing::Test, private Transport, private Disk {
  protected:
   static constexpr NodeId leader{1};
@@ -43,7 +43,7 @@ class NoRoom : public ::testing::Test, private Transport, private Disk {
       events_.push_back(carry_out(std::move(job), *snapshots_));
     turn();
   }
-  // The whole of a snapshot of a machine that has carried out one command.
+  // Returns, as one chunk, the snapshot of a state machine that has applied one command.
   SnapshotChunk snapshot_from_leader() {
     vow::testing::FaultyDisk disk(Random(3));
     const auto store = *storage::FileSnapshotStore::open_on(disk);
@@ -76,10 +76,10 @@ class NoRoom : public ::testing::Test, private Transport, private Disk {
   std::vector<DiskEvent> events_;
 };
 
-TEST_F(NoRoom, ASnapshotThatCannotBeOpenedIsLoadedLater) {
+TEST_F(NoRoom, RetriesSnapshotLoad) {
   node_->receive(PeerMessage(snapshot_from_leader()));
   work_at_snapshots();
-  ASSERT_EQ(jobs_.size(), 1u) << "it is stored, and is to be loaded";
+  ASSERT_EQ(jobs_.size(), 1u) << "the snapshot should be stored and a load queued";
   disk_.set_files_used_up(true);
   work_at_snapshots();
   EXPECT_FALSE(node_->stopped().has_value());
@@ -87,7 +87,7 @@ TEST_F(NoRoom, ASnapshotThatCannotBeOpenedIsLoadedLater) {
 
   disk_.set_files_used_up(false);
   for (std::uint32_t tick = 0; tick < options_.disk_retry_ticks; ++tick) {
-    EXPECT_TRUE(jobs_.empty()) << "the disk is left alone for a while";
+    EXPECT_TRUE(jobs_.empty()) << "the retry must wait for the backoff";
     node_->tick();
   }
   work_at_snapshots();
@@ -95,7 +95,7 @@ TEST_F(NoRoom, ASnapshotThatCannotBeOpenedIsLoadedLater) {
   EXPECT_EQ(node_->applied().index, Index(7));
 }
 
-TEST_F(NoRoom, ItSaysWhyUntilItHasPassed) {
+TEST_F(NoRoom, ReportsWriteErrorUntilResolved) {
   EXPECT_EQ(node_->refusal(), "");
   node_->disk_event(LogRefused{"the disk is full"});
   EXPECT_EQ(node_->refusal(), "the disk is full");
@@ -103,7 +103,7 @@ TEST_F(NoRoom, ItSaysWhyUntilItHasPassed) {
   EXPECT_EQ(node_->refusal(), "");
 }
 
-TEST_F(NoRoom, ASnapshotThatCannotBeReadForAFollowerStopsNobody) {
+TEST_F(NoRoom, FailedSnapshotReadDoesNotStopNode) {
   disk_.set_files_used_up(true);
   node_->disk_event(carry_out(ReadSnapshot{.follower = NodeId(3), .id = {}}, *snapshots_));
   EXPECT_FALSE(node_->stopped().has_value());

@@ -1,4 +1,4 @@
-// The plainest replicated state: the list of all commands. A command's answer is how many there are.
+// A minimal state machine that records all commands and responds with their count.
 #pragma once
 
 #include <string>
@@ -35,7 +35,7 @@ class JournalMachine final : public StateMachine {
   struct Rebuilt final : Loader {
     bool take(std::string_view chunk) override {
       journal.emplace_back(chunk);
-      return chunk != "nonsense";
+      return chunk != "invalid";
     }
     std::vector<std::string> journal;
   };

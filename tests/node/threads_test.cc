@@ -1,5 +1,4 @@
-// The node as it runs in the product: its loop, its disk's lanes and its stores, each on threads of their
-// own.
+// Tests the node as the server runs it, with real threads for the loop and the disk lanes, and real stores.
 #include <atomic>
 #include <future>
 #include <map>
@@ -27,7 +26,7 @@ constexpr auto patience = 30s;
 class Server;
 using Servers = std::map<NodeId, std::unique_ptr<Server>>;
 
-// Hands a message over to the other's loop. If that has too much to do, the message is lost.
+// Posts each message to the receiver's loop. The message is lost if that loop's queue is full.
 class Post final : public Transport {
  public:
   explicit Post(Servers& servers) : servers_(servers) {}
@@ -50,7 +49,7 @@ class Server {
     auto restored = recover(*log_, *snapshots_, machine_);
     lanes_ = std::make_unique<DiskThread>(*log_, *snapshots_,
                                           [this](DiskEvent e) { runner_.report(std::move(e)); });
-    Options options{.raft = {.self = id, .election_ticks = 30}};  // a busy machine deposes nobody
+    Options options{.raft = {.self = id, .election_ticks = 30}};  // avoids spurious elections under load
     options.snapshot_entries = 20;
     options.log_keep_entries = 5;
     node_ = std::make_unique<Node>(options, *std::move(restored), Node::Ports{transport_, *lanes_, machine_},
@@ -62,7 +61,7 @@ class Server {
   void stop() { runner_.stop(); }
   Runner& runner() { return runner_; }
 
-  // What `question` answers on the loop.
+  // Runs `function` on the loop and returns its result.
   template <class Answer>
   Answer ask(std::function<Answer(Node&)> question) {
     std::promise<Answer> answer;
@@ -76,7 +75,7 @@ class Server {
 
  private:
   vow::testing::TemporaryDirectory directory_;
-  JournalMachine machine_;  // used on the loop
+  JournalMachine machine_;  // accessed only on the loop
   Post transport_;
   std::unique_ptr<storage::PosixDisk> disk_;
   std::unique_ptr<storage::SqliteLogStore> log_;
@@ -102,7 +101,7 @@ class Threads : public ::testing::Test {
     for (auto& [id, server] : servers_) server->stop();
   }
 
-  // Tries until somebody takes the command.
+  // Retries until a node accepts the command.
   CommandResult submit(const std::string& command) {
     const auto end = std::chrono::steady_clock::now() + patience;
     while (std::chrono::steady_clock::now() < end) {
@@ -116,10 +115,10 @@ class Threads : public ::testing::Test {
         }
         const CommandResult answer = future.get();
         if (answer.outcome == Outcome::done) return answer;
-        EXPECT_EQ(answer.outcome, Outcome::refused) << "nothing went wrong here that could leave it open";
+        EXPECT_EQ(answer.outcome, Outcome::refused) << "no fault was injected, so the outcome must be known";
       }
     }
-    ADD_FAILURE() << "nobody took the command";
+    ADD_FAILURE() << "no node accepted the command";
     return {};
   }
 
@@ -130,13 +129,13 @@ class Threads : public ::testing::Test {
         if (server->ask<bool>([](Node& node) { return node.raft().status().ready; })) return *server;
       }
     }
-    throw std::runtime_error("nobody leads");
+    throw std::runtime_error("no leader was elected");
   }
 
   Servers servers_;
 };
 
-TEST_F(Threads, CommandsAreCommittedAndReachEveryNode) {
+TEST_F(Threads, ReplicatesCommandsToAllNodes) {
   std::vector<std::string> expected;
   for (int i = 0; i < 100; ++i) {
     expected.push_back("command " + std::to_string(i));
@@ -169,10 +168,10 @@ TEST_F(Threads, ConcurrentCommandsShareEntries) {
   EXPECT_EQ(server.journal().size(), commands + 1U);
 }
 
-TEST_F(Threads, AStoppedRunnerTakesNothingMore) {
+TEST_F(Threads, StoppedRunnerRejectsTasks) {
   Server& server = *servers_.at(NodeId(1));
   server.stop();
-  EXPECT_FALSE(server.runner().post([](Node&) { FAIL() << "it must not run"; }));
+  EXPECT_FALSE(server.runner().post([](Node&) { FAIL() << "the task must not run"; }));
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
-// What is taken from whom. Anyone may reach the peer port: what strangers say changes nothing in a cell that
-// has a leader, and nothing that anyone says ends a node.
+// Tests message validation. Anyone can reach the peer port, so non-members must not disturb a cluster that
+// has a leader, and no message may crash a node.
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@ namespace {
 
 constexpr NodeId self{1}, friend_of{2}, other{3}, stranger{9};
 
-// Node 1 of a cell of three, whose disk answers at once.
+// Node 1 of a three-node cluster, with a disk that completes writes immediately.
 class Member {
  public:
   explicit Member(const std::set<NodeId>& voters = {self, friend_of, other}, Term term = {})
@@ -61,7 +61,7 @@ Entry entry_of(std::uint64_t index, std::uint64_t term) {
   return {.index = Index(index), .term = Term(term), .payload = {}};
 }
 
-// Everything that a node can be told, with that term.
+// Returns messages of every type for the given term.
 std::vector<decltype(Message::body)> all_bodies(Term term) {
   const LogPosition far{Index(1'000), term};
   return {PreVoteRequest{term.next(), far},
@@ -77,7 +77,7 @@ std::vector<decltype(Message::body)> all_bodies(Term term) {
           TimeoutNow{}};
 }
 
-TEST(Admission, StrangersDisturbNobodyWhoHearsALeader) {
+TEST(Admission, NonMembersCannotDisturbActiveLeader) {
   for (const bool leads : {true, false}) {
     Member member;
     leads ? member.lead() : member.follow();
@@ -90,35 +90,35 @@ TEST(Admission, StrangersDisturbNobodyWhoHearsALeader) {
   }
 }
 
-TEST(Admission, NobodyWaitsForAStrangersAnswer) {
+TEST(Admission, RejectsResponsesFromNonMembers) {
   Member member;
   EXPECT_EQ(member.hear(stranger, Term(5), VoteReply{true}), Objection::stranger);
   EXPECT_EQ(member.hear(stranger, Term(5), AppendReply{true, Index(), {}}), Objection::stranger);
   EXPECT_EQ(member.now().term, Term());
 }
 
-// A member that came while this node was away may lead now, or need its vote.
-TEST(Admission, AStrangerMayLeadWhereNobodyDoes) {
+// A member that joined while this node was offline may now be the leader or need its vote.
+TEST(Admission, AcceptsUnknownLeaderWhenLeaderless) {
   Member member;
   EXPECT_EQ(member.hear(stranger, Term(3), Heartbeat{}), std::nullopt);
   EXPECT_EQ(member.now(), (Leadership{Role::follower, Term(3), stranger}));
   EXPECT_EQ(member.hear(stranger, Term(4), Append{{}, {entry_of(1, 4)}, Index()}), std::nullopt)
-      << "it leads this node";
+      << "the sender is this node's leader";
   EXPECT_EQ(member.raft().log().last(), (LogPosition{Index(1), Term(4)}));
 }
 
-TEST(Admission, AStrangerMayAskForAVoteOnlyWithAllThatIsHere) {
+TEST(Admission, NonMemberVoteRequestRequiresUpToDateLog) {
   Member member;
   member.hear(friend_of, Term(1), Append{{}, {entry_of(1, 1)}, Index()});
-  member.tick(10);  // it is heard of no more
+  member.tick(10);  // the leader times out
   EXPECT_EQ(member.hear(stranger, Term(2), VoteRequest{{}, false}), Objection::stranger);
   EXPECT_EQ(member.now().term, Term(1));
   EXPECT_EQ(member.hear(stranger, Term(2), VoteRequest{{Index(2), Term(1)}, false}), std::nullopt);
   EXPECT_EQ(member.now().term, Term(2));
 }
 
-// A term is written to the disk, and stays. Xids have room for 28 bits of it.
-TEST(Admission, TermsOnlyGoAsFarAsElectionsLead) {
+// Terms are persisted and never decrease, and an xid has only 28 bits for the term.
+TEST(Admission, RejectsImplausiblyHighTerms) {
   Member member;
   const Term impossible(limits::term_max + 6);
   for (const NodeId from : {friend_of, stranger}) {
@@ -131,17 +131,17 @@ TEST(Admission, TermsOnlyGoAsFarAsElectionsLead) {
 
   Member newcomer(std::set<NodeId>{});
   EXPECT_EQ(newcomer.hear(friend_of, Term(limits::term_max), Heartbeat{}), std::nullopt)
-      << "it knows of no term";
+      << "a new node has no term to compare with";
 }
 
-TEST(Admission, ANodeInTheLastTermStandsForNoOther) {
+TEST(Admission, DoesNotCampaignAtMaxTerm) {
   Member alone({self}, Term(limits::term_max));
   alone.tick(100);
   EXPECT_EQ(alone.now().term, Term(limits::term_max));
 }
 
-// Two nodes with one identity may both have been elected, or one of them lacks what it had acknowledged.
-TEST(Admission, ALeaderThatAMemberContradictsStepsDown) {
+// Either two nodes with the same ID were both elected, or a node has lost entries that it acknowledged.
+TEST(Admission, LeaderStepsDownWhenMemberContradictsIt) {
   for (const auto& [body, why] : std::vector<std::pair<decltype(Message::body), Objection>>{
            {Heartbeat{}, Objection::second_leader},
            {Append{}, Objection::second_leader},
@@ -154,7 +154,7 @@ TEST(Admission, ALeaderThatAMemberContradictsStepsDown) {
   }
 }
 
-TEST(Admission, AFollowerStaysWithTheFirstLeaderOfATerm) {
+TEST(Admission, FollowerKeepsFirstLeaderOfTerm) {
   Member member;
   member.follow();
   EXPECT_EQ(member.hear(other, Term(1), Append{{}, {entry_of(1, 1)}, Index(1)}), Objection::second_leader);
@@ -162,24 +162,24 @@ TEST(Admission, AFollowerStaysWithTheFirstLeaderOfATerm) {
   EXPECT_EQ(member.raft().log().last().index, Index());
 }
 
-TEST(Admission, EntriesMustBeThoseOfALog) {
+TEST(Admission, RejectsInvalidEntries) {
   Member member;
   const auto hear = [&](std::vector<Entry> entries) {
     return member.hear(friend_of, Term(3), Append{{Index(), Term()}, std::move(entries), Index()});
   };
-  EXPECT_EQ(hear({entry_of(1, 4)}), Objection::unsound) << "of a term after the leader's";
-  EXPECT_EQ(hear({entry_of(1, 2), entry_of(2, 1)}), Objection::unsound) << "terms that fall";
+  EXPECT_EQ(hear({entry_of(1, 4)}), Objection::unsound) << "term above the leader's";
+  EXPECT_EQ(hear({entry_of(1, 2), entry_of(2, 1)}), Objection::unsound) << "decreasing terms";
   Entry members = entry_of(1, 1);
   members.kind = EntryKind::configuration;
   members.payload = Payload(std::string("damaged"));
   EXPECT_EQ(hear({members}), Objection::unsound);
   members.payload = Payload(encode(Configuration{}));
-  EXPECT_EQ(hear({members}), Objection::unsound) << "a cell without voters";
+  EXPECT_EQ(hear({members}), Objection::unsound) << "configuration without voters";
   EXPECT_EQ(hear({entry_of(1, 1), entry_of(2, 3)}), std::nullopt);
 }
 
-// Whatever numbers members send, in whatever order: no check of the product fails.
-TEST(Admission, NothingThatAnyoneSaysEndsANode) {
+// No sequence of messages, with any field values, may fail a check.
+TEST(Admission, RandomMessagesNeverFailACheck) {
   Random random(17);
   std::size_t taken = 0;
   for (int run = 0; run < 500; ++run) {
@@ -212,7 +212,7 @@ TEST(Admission, NothingThatAnyoneSaysEndsANode) {
       if (random.chance(0.2)) member.tick(static_cast<int>(random.below(12)));
     }
   }
-  EXPECT_GT(taken, 5'000U) << "most must get past the door, or this shows nothing";
+  EXPECT_GT(taken, 5'000U) << "too few messages were accepted for a meaningful test";
 }
 
 }  // namespace

@@ -18,36 +18,36 @@ std::uint64_t reached(const Configuration& c, std::map<std::uint64_t, std::uint6
   return c.reached_by_quorum([&](NodeId node) { return values[node.value()]; });
 }
 
-TEST(Configuration, AMajorityHasReachedTheMiddleValue) {
+TEST(Configuration, QuorumValueIsMedian) {
   const Configuration three{.voters = ids({1, 2, 3})};
   EXPECT_EQ(reached(three, {{1, 5}, {2, 7}, {3, 9}}), 7U);
   EXPECT_EQ(reached(three, {{1, 9}, {2, 0}, {3, 0}}), 0U);
   const Configuration four{.voters = ids({1, 2, 3, 4})};
-  EXPECT_EQ(reached(four, {{1, 9}, {2, 9}, {3, 4}, {4, 1}}), 4U) << "two of four are no majority";
+  EXPECT_EQ(reached(four, {{1, 9}, {2, 9}, {3, 4}, {4, 1}}), 4U) << "two of four are not a majority";
   EXPECT_EQ(reached(Configuration{.voters = ids({1})}, {{1, 3}}), 3U);
 }
 
-TEST(Configuration, WhileJointBothMajoritiesAreNeeded) {
+TEST(Configuration, JointRequiresBothMajorities) {
   const Configuration joint{.voters = ids({1, 4, 5}), .voters_outgoing = ids({1, 2, 3})};
   EXPECT_EQ(reached(joint, {{1, 9}, {4, 9}, {5, 9}}), 0U);
   EXPECT_EQ(reached(joint, {{1, 9}, {2, 9}, {3, 9}}), 0U);
   EXPECT_EQ(reached(joint, {{1, 9}, {4, 8}, {2, 7}}), 7U);
 }
 
-TEST(Configuration, LearnersAndStrangersDoNotCount) {
+TEST(Configuration, LearnersAndNonMembersDoNotCount) {
   const Configuration c{.voters = ids({1, 2, 3}), .voters_outgoing = {}, .learners = ids({4})};
   EXPECT_EQ(reached(c, {{1, 9}, {4, 9}, {5, 9}}), 0U);
   EXPECT_TRUE(c.is_member(NodeId(4)));
   EXPECT_FALSE(c.is_voter(NodeId(4)));
 }
 
-TEST(Configuration, NobodyIsNoQuorum) {
+TEST(Configuration, EmptyConfigurationHasNoQuorum) {
   EXPECT_FALSE(Configuration{}.is_quorum([](NodeId) { return true; }));
 }
 
-// Any two quorums of one configuration share a node; so do quorums of a configuration and of the joint one
-// next to it.
-TEST(Configuration, QuorumsMeet) {
+// Any two quorums of a configuration intersect, and so do the quorums of a configuration and of an adjacent
+// joint configuration.
+TEST(Configuration, QuorumsIntersect) {
   Random random(1);
   const auto draw = [&] {
     std::set<NodeId> nodes;
@@ -74,14 +74,14 @@ TEST(Configuration, QuorumsMeet) {
   }
 }
 
-TEST(Configuration, IsReadBackAsItWasWritten) {
+TEST(Configuration, RoundTripsThroughEncoding) {
   const Configuration c{
       .voters = ids({1, 2, 3}), .voters_outgoing = ids({2, 9}), .learners = ids({1ULL << 60}), .version = 7};
   EXPECT_EQ(decode_configuration(encode(c)), c);
   EXPECT_EQ(decode_configuration(encode(Configuration{})), Configuration{});
 }
 
-TEST(Configuration, WhatIsNoConfigurationIsRefused) {
+TEST(Configuration, RejectsInvalidEncoding) {
   const std::string good = encode({.voters = ids({1, 2, 3})});
   for (std::size_t n = 0; n < good.size(); ++n)
     EXPECT_EQ(decode_configuration(good.substr(0, n)), std::nullopt);
@@ -89,7 +89,7 @@ TEST(Configuration, WhatIsNoConfigurationIsRefused) {
   ByteWriter huge;
   huge.u32(1);
   huge.u32(0xffffffff);
-  EXPECT_EQ(decode_configuration(huge.view()), std::nullopt) << "a huge count is not followed";
+  EXPECT_EQ(decode_configuration(huge.view()), std::nullopt) << "a huge count must be rejected";
 }
 
 }  // namespace

@@ -1,5 +1,4 @@
-// The scripts' own test: with a planted bug switched on, the script that is about it must come out
-// differently.
+// Tests the scripts themselves: each injected bug must change the trace of the script that covers it.
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -27,9 +26,9 @@ std::string read(const std::string& name) {
   return text.str();
 }
 
-TEST_P(PlantedScript, IsNoticed) {
+TEST_P(PlantedScript, IsDetected) {
   const std::string written = read(GetParam().script);
-  ASSERT_EQ(run_script(written), written) << "it must pass while the bug is off";
+  ASSERT_EQ(run_script(written), written) << "the script must pass without the bug";
   bugs::active = GetParam().bug;
   const std::string happened = run_script(written);
   bugs::active = nullptr;
@@ -38,28 +37,28 @@ TEST_P(PlantedScript, IsNoticed) {
 
 INSTANTIATE_TEST_SUITE_P(
     Raft, PlantedScript,
-    testing::Values(Planted{"acknowledged_before_fsync", "acknowledgement_waits_for_the_disk"},
-                    Planted{"append_always_truncates", "an_old_append_cuts_nothing_off"},
-                    Planted{"change_before_own_entry", "a_new_leader_does_not_change_members_at_once"},
+    testing::Values(Planted{"acknowledged_before_fsync", "ack_waits_for_disk"},
+                    Planted{"append_always_truncates", "stale_append_does_not_truncate"},
+                    Planted{"change_before_own_entry", "membership_change_waits_for_first_commit"},
                     Planted{"commit_by_counting", "earlier_terms_are_not_counted"},
                     Planted{"conflict_check_skipped", "conflicting_entries_are_replaced"},
-                    Planted{"heartbeat_commits_unseen", "a_heartbeat_commits_only_what_was_acknowledged"},
-                    Planted{"hung_disk_leads", "a_leader_whose_disk_hangs_hands_over"},
-                    Planted{"joint_step_skipped", "a_change_passes_through_a_joint_step"},
-                    Planted{"leader_counts_unsynced", "a_leader_that_has_not_written_commits_nothing"},
+                    Planted{"heartbeat_commits_unseen", "heartbeat_commits_only_acknowledged_entries"},
+                    Planted{"hung_disk_leads", "stalled_leader_transfers_leadership"},
+                    Planted{"joint_step_skipped", "joint_consensus"},
+                    Planted{"leader_counts_unsynced", "leader_counts_only_durable_entries"},
                     Planted{"learner_counts_in_quorum", "learners_do_not_count"},
-                    Planted{"old_majority_forgotten", "a_change_passes_through_a_joint_step"},
-                    Planted{"previous_entry_not_compared", "the_entry_before_must_agree"},
-                    Planted{"read_before_own_term", "a_new_leader_reads_after_its_own_entry"},
-                    Planted{"read_confirmed_by_older_round", "a_round_of_reads_begins_after_the_question"},
-                    Planted{"read_without_confirming", "reads_are_confirmed_by_a_quorum"},
-                    Planted{"snapshot_loses_configuration", "a_snapshot_brings_its_configuration"},
-                    Planted{"stale_votes_counted", "an_old_vote_arrives_late"},
-                    Planted{"term_taken_from_pre_vote", "a_pre_vote_changes_no_term"},
-                    Planted{"truncation_forgets_writes", "a_truncation_overtakes_writes"},
-                    Planted{"vote_for_shorter_log", "a_shorter_log_does_not_win"},
-                    Planted{"vote_not_persisted", "a_vote_survives_a_crash"},
-                    Planted{"votes_twice_in_a_term", "one_vote_a_term"}),
+                    Planted{"old_majority_forgotten", "joint_consensus"},
+                    Planted{"previous_entry_not_compared", "previous_entry_must_match"},
+                    Planted{"read_before_own_term", "read_waits_for_first_commit"},
+                    Planted{"read_confirmed_by_older_round", "read_needs_new_round"},
+                    Planted{"read_without_confirming", "reads_are_confirmed_by_quorum"},
+                    Planted{"snapshot_loses_configuration", "snapshot_carries_configuration"},
+                    Planted{"stale_votes_counted", "stale_vote_is_ignored"},
+                    Planted{"term_taken_from_pre_vote", "pre_vote_keeps_term"},
+                    Planted{"truncation_forgets_writes", "truncation_with_pending_writes"},
+                    Planted{"vote_for_shorter_log", "shorter_log_loses_election"},
+                    Planted{"vote_not_persisted", "vote_survives_crash"},
+                    Planted{"votes_twice_in_a_term", "one_vote_per_term"}),
     [](const auto& each) { return std::string(each.param.bug); });
 
 }  // namespace

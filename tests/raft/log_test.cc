@@ -14,7 +14,7 @@ Entry entry(std::uint64_t index, std::uint64_t term, std::size_t bytes = 1) {
 
 LogPosition at(std::uint64_t index, std::uint64_t term) { return {Index(index), Term(term)}; }
 
-TEST(Log, WhatIsFoundOnDiskIsDurable) {
+TEST(Log, RecoveredEntriesAreDurable) {
   const Log log(at(5, 2), {entry(6, 2), entry(7, 3)});
   EXPECT_EQ(log.last(), at(7, 3));
   EXPECT_EQ(log.stable(), Index(7));
@@ -23,7 +23,7 @@ TEST(Log, WhatIsFoundOnDiskIsDurable) {
   EXPECT_EQ(log.term_at(Index(8)), std::nullopt);
 }
 
-TEST(Log, AnEntryIsDurableOnceItsWriteIsAndNotBefore) {
+TEST(Log, EntryIsDurableOnlyAfterItsWrite) {
   Log log({}, {});
   log.append(entry(1, 1));
   const auto first = log.take_unwritten(PersistSeq(1));
@@ -38,7 +38,7 @@ TEST(Log, AnEntryIsDurableOnceItsWriteIsAndNotBefore) {
   EXPECT_EQ(log.stable(), Index(2));
 }
 
-TEST(Log, AWriteThatATruncationOvertookMakesOnlyWhatIsLeftDurable) {
+TEST(Log, TruncationLimitsPendingWrite) {
   Log log({}, {});
   for (int i = 1; i <= 3; ++i) log.append(entry(i, 1));
   (void)log.take_unwritten(PersistSeq(1));
@@ -52,7 +52,7 @@ TEST(Log, AWriteThatATruncationOvertookMakesOnlyWhatIsLeftDurable) {
   EXPECT_EQ(log.stable(), Index(2));
 }
 
-TEST(Log, SaysWhenTheDiskLagsInBytesOrInWrites) {
+TEST(Log, ReportsBacklogInBytesOrWrites) {
   Log log({}, {});
   log.append(entry(1, 1, limits::unpersisted_bytes_max + 1));
   EXPECT_TRUE(log.disk_lags());
@@ -62,12 +62,12 @@ TEST(Log, SaysWhenTheDiskLagsInBytesOrInWrites) {
   PersistSeq seq(1);
   for (std::size_t i = 0; i <= limits::unpersisted_writes_max; ++i)
     (void)log.take_unwritten(seq = seq.next());
-  EXPECT_TRUE(log.disk_lags()) << "writes without bytes take room as well";
+  EXPECT_TRUE(log.disk_lags()) << "empty writes also count toward the backlog";
   log.persisted(seq);
   EXPECT_FALSE(log.disk_lags());
 }
 
-TEST(Log, WhatWasNeverHandedToTheDiskIsCutWithoutTellingIt) {
+TEST(Log, TruncatingUnwrittenEntriesNeedsNoDiskTruncation) {
   Log log({}, {});
   log.append(entry(1, 1));
   (void)log.take_unwritten(PersistSeq(1));
@@ -79,7 +79,7 @@ TEST(Log, WhatWasNeverHandedToTheDiskIsCutWithoutTellingIt) {
   EXPECT_EQ(write.entries.front().term, Term(2));
 }
 
-TEST(Log, ARestartForgetsEverything) {
+TEST(Log, RestartDiscardsAllEntries) {
   Log log({}, {entry(1, 1), entry(2, 1)});
   log.append(entry(3, 1));
   log.restart_at(at(10, 4));
@@ -90,7 +90,7 @@ TEST(Log, ARestartForgetsEverything) {
   EXPECT_EQ(log.unpersisted_bytes(), 0U);
 }
 
-TEST(Log, CompactionKeepsWhatFollowsAndForgetsTheRest) {
+TEST(Log, CompactionRemovesPrefix) {
   Log log({}, {entry(1, 1), entry(2, 1), entry(3, 2)});
   log.compact(at(2, 1));
   EXPECT_EQ(log.base(), at(2, 1));
@@ -99,7 +99,7 @@ TEST(Log, CompactionKeepsWhatFollowsAndForgetsTheRest) {
   EXPECT_DEATH(log.compact(at(3, 1)), "not in the log");
 }
 
-TEST(Log, TheCompactionPointKeepsEntriesForSlowFollowersWithinABound) {
+TEST(Log, CompactionPointRetainsBoundedTrailingEntries) {
   std::vector<Entry> entries;
   for (int i = 1; i <= 100; ++i) entries.push_back(entry(i, 1, 10));
   const Log log({}, std::move(entries));
@@ -109,7 +109,7 @@ TEST(Log, TheCompactionPointKeepsEntriesForSlowFollowersWithinABound) {
   EXPECT_EQ(log.compaction_point(Index(90), 0, 0), Index(90));
 }
 
-TEST(Log, ASliceIsBoundedButNeverEmpty) {
+TEST(Log, SliceIsBoundedButNeverEmpty) {
   const Log log({}, {entry(1, 1, 100), entry(2, 1, 100), entry(3, 1, 100)});
   EXPECT_EQ(log.slice(Index(1), Index(3), 10, 10).size(), 1U);
   EXPECT_EQ(log.slice(Index(1), Index(3), 200, 10).size(), 2U);
@@ -117,14 +117,14 @@ TEST(Log, ASliceIsBoundedButNeverEmpty) {
   EXPECT_EQ(log.slice(Index(1), Index(2), 1000, 10).size(), 2U);
 }
 
-TEST(Log, FindsWhereAnotherLogMayAgree) {
+TEST(Log, FindsPossibleMatch) {
   const Log log({}, {entry(1, 1), entry(2, 1), entry(3, 4), entry(4, 4)});
   EXPECT_EQ(log.possible_agreement(at(4, 3)), at(2, 1)) << "a log of term 3 has no entry of term 4";
   EXPECT_EQ(log.possible_agreement(at(9, 4)), at(4, 4));
   EXPECT_EQ(log.possible_agreement(at(9, 0)), at(0, 0));
 }
 
-TEST(Log, TheLaterTermIsMoreUpToDateAndThenTheLonger) {
+TEST(Log, UpToDateComparesTermThenIndex) {
   const Log log({}, {entry(1, 1), entry(2, 3)});
   EXPECT_TRUE(log.is_up_to_date(at(2, 3)));
   EXPECT_TRUE(log.is_up_to_date(at(1, 4)));
@@ -132,9 +132,8 @@ TEST(Log, TheLaterTermIsMoreUpToDateAndThenTheLonger) {
   EXPECT_FALSE(log.is_up_to_date(at(1, 3)));
 }
 
-// Whatever happens in memory, what the writes leave on a disk that is some writes behind is what `stable`
-// claims.
-TEST(Log, TheDiskHoldsWhatStableClaims) {
+// After any sequence of operations, a disk that lags by several writes contains all entries up to stable().
+TEST(Log, DiskMatchesLogUpToStable) {
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
     Random random(seed);
     Log log({}, {});

@@ -9,23 +9,23 @@ namespace {
 
 using State = Progress::State;
 
-TEST(Progress, ProbesOneAppendAtATimeUntilTheLogsAgree) {
+TEST(Progress, ProbesOneAppendAtATime) {
   Progress p(Index(10));
   EXPECT_EQ(p.state(), State::probe);
   EXPECT_TRUE(p.may_send());
   p.sent(Index(10), 0);
-  EXPECT_FALSE(p.may_send()) << "the probe is not answered yet";
-  EXPECT_FALSE(p.answered_beat()) << "no heartbeat has left since";
+  EXPECT_FALSE(p.may_send()) << "the probe is still outstanding";
+  EXPECT_FALSE(p.answered_beat()) << "no heartbeat was sent since the probe";
   EXPECT_FALSE(p.may_send());
   p.begin_beat();
   EXPECT_TRUE(p.answered_beat());
-  EXPECT_TRUE(p.may_send()) << "alive without an answer: the probe was lost";
+  EXPECT_TRUE(p.may_send()) << "a heartbeat response without an ack means that the probe was lost";
   EXPECT_TRUE(p.acknowledged(Index(10)));
   EXPECT_EQ(p.state(), State::replicate);
   EXPECT_EQ(p.next(), Index(11));
 }
 
-TEST(Progress, CountsForHowLongAnAppendHasNotBeenAnswered) {
+TEST(Progress, CountsTicksWithoutAck) {
   Progress p(Index(8));
   p.tick();
   EXPECT_EQ(p.ticks_unanswered(), 0U) << "nothing was sent";
@@ -34,32 +34,32 @@ TEST(Progress, CountsForHowLongAnAppendHasNotBeenAnswered) {
   EXPECT_EQ(p.ticks_unanswered(), 1U);
   EXPECT_TRUE(p.acknowledged(Index(8)));
   p.tick();
-  EXPECT_EQ(p.ticks_unanswered(), 0U) << "it owes nothing";
+  EXPECT_EQ(p.ticks_unanswered(), 0U) << "no append is outstanding";
   p.sent(Index(9), 1);
   p.sent(Index(10), 1);
   for (int i = 0; i < 3; ++i) p.tick();
   EXPECT_FALSE(p.acknowledged(Index(8)));
-  EXPECT_EQ(p.ticks_unanswered(), 3U) << "a repeated acknowledgement says nothing about its disk";
+  EXPECT_EQ(p.ticks_unanswered(), 3U) << "a duplicate ack does not show that the disk works";
   EXPECT_TRUE(p.acknowledged(Index(9)));
   EXPECT_EQ(p.ticks_unanswered(), 0U);
   p.tick();
   p.begin_snapshot();
   p.tick();
-  EXPECT_EQ(p.ticks_unanswered(), 0U) << "no append is on its way";
+  EXPECT_EQ(p.ticks_unanswered(), 0U) << "no append is in flight";
 }
 
-TEST(Progress, GoesBackToWhereTheLogsMayAgree) {
+TEST(Progress, RejectionBacktracksToHint) {
   Progress p(Index(10));
   p.sent(Index(10), 0);
   EXPECT_TRUE(p.rejected(Index(10), Index(4)));
   EXPECT_EQ(p.next(), Index(5));
-  EXPECT_FALSE(p.rejected(Index(10), Index(2))) << "the same rejection again is stale";
+  EXPECT_FALSE(p.rejected(Index(10), Index(2))) << "a duplicate rejection is stale";
   EXPECT_EQ(p.next(), Index(5));
-  EXPECT_TRUE(p.rejected(Index(4), Index(9))) << "it always goes back by one at least";
+  EXPECT_TRUE(p.rejected(Index(4), Index(9))) << "next always decreases by at least one";
   EXPECT_EQ(p.next(), Index(4));
 }
 
-TEST(Progress, PipelinesWithinItsWindow) {
+TEST(Progress, PipelinesWithinWindow) {
   Progress p(Index(0));
   (void)p.acknowledged(Index(0));
   ASSERT_EQ(p.state(), State::replicate);
@@ -69,17 +69,17 @@ TEST(Progress, PipelinesWithinItsWindow) {
   EXPECT_TRUE(p.acknowledged(Index(10)));
   std::uint64_t more = 0;
   for (; p.may_send(); ++more) p.sent(Index(++sent), 100);
-  EXPECT_EQ(more, 10U) << "each acknowledged append makes room for one";
+  EXPECT_EQ(more, 10U) << "each acknowledged append frees one slot";
 }
 
-TEST(Progress, TheWindowIsBoundedInBytesToo) {
+TEST(Progress, WindowIsBoundedInBytes) {
   Progress p(Index(0));
   (void)p.acknowledged(Index(0));
   p.sent(Index(1), limits::flight_bytes_max);
   EXPECT_FALSE(p.may_send());
 }
 
-TEST(Progress, ARejectionInFlightSendsItBackToProbing) {
+TEST(Progress, RejectionReturnsToProbe) {
   Progress p(Index(0));
   (void)p.acknowledged(Index(5));
   p.sent(Index(7), 10);
@@ -88,10 +88,10 @@ TEST(Progress, ARejectionInFlightSendsItBackToProbing) {
   EXPECT_EQ(p.state(), State::replicate);
   EXPECT_TRUE(p.rejected(Index(7), Index(5)));
   EXPECT_EQ(p.state(), State::probe);
-  EXPECT_EQ(p.next(), Index(6)) << "from what is certain";
+  EXPECT_EQ(p.next(), Index(6)) << "probing restarts after the match index";
 }
 
-TEST(Progress, NoAppendsWhileASnapshotIsOnItsWay) {
+TEST(Progress, SendsNoAppendsDuringSnapshot) {
   Progress p(Index(10));
   p.begin_snapshot();
   EXPECT_FALSE(p.may_send());
@@ -103,7 +103,7 @@ TEST(Progress, NoAppendsWhileASnapshotIsOnItsWay) {
   EXPECT_EQ(p.next(), Index(9));
 }
 
-TEST(Progress, AfterAFailedSnapshotItProbesFromWhatIsCertain) {
+TEST(Progress, ProbesFromMatchAfterFailedSnapshot) {
   Progress p(Index(10));
   (void)p.acknowledged(Index(3));
   p.begin_snapshot();
@@ -112,14 +112,14 @@ TEST(Progress, AfterAFailedSnapshotItProbesFromWhatIsCertain) {
   EXPECT_EQ(p.next(), Index(4));
 }
 
-TEST(Progress, AnAcknowledgementNeverTakesAnythingBack) {
+TEST(Progress, MatchNeverDecreases) {
   Progress p(Index(0));
   (void)p.acknowledged(Index(9));
   EXPECT_FALSE(p.acknowledged(Index(4)));
   EXPECT_EQ(p.match(), Index(9));
 }
 
-TEST(Progress, ANodeWhoseDiskWasReplacedByAnOlderOneIsNoticed) {
+TEST(Progress, DetectsFollowerDataLoss) {
   Progress p(Index(9));
   (void)p.acknowledged(Index(9));
   p.begin_snapshot();

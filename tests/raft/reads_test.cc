@@ -11,17 +11,17 @@ std::vector<ReadId> ids(const std::vector<ReadReady>& ready) {
   return result;
 }
 
-TEST(Reads, ThoseThatComeBetweenTwoRoundsShareOne) {
+TEST(Reads, ConcurrentReadsShareRound) {
   Reads reads;
-  EXPECT_FALSE(reads.begin_round()) << "nobody waits";
+  EXPECT_FALSE(reads.begin_round()) << "no read is pending";
   reads.add(1, Index(5));
   reads.add(2, Index(6));
   EXPECT_TRUE(reads.begin_round());
-  EXPECT_FALSE(reads.begin_round()) << "nobody new";
+  EXPECT_FALSE(reads.begin_round()) << "no new read is pending";
   EXPECT_EQ(ids(reads.confirmed(reads.round())), (std::vector<ReadId>{1, 2}));
 }
 
-TEST(Reads, ARoundConfirmsOnlyWhatWasAskedBeforeIt) {
+TEST(Reads, RoundConfirmsOnlyEarlierReads) {
   Reads reads;
   reads.add(1, Index(5));
   (void)reads.begin_round();
@@ -33,7 +33,7 @@ TEST(Reads, ARoundConfirmsOnlyWhatWasAskedBeforeIt) {
   EXPECT_EQ(ids(reads.confirmed(reads.round())), (std::vector<ReadId>{2}));
 }
 
-TEST(Reads, ALaterRoundConfirmsEarlierOnes) {
+TEST(Reads, LaterRoundConfirmsEarlierRounds) {
   Reads reads;
   reads.add(1, Index(5));
   (void)reads.begin_round();
@@ -42,7 +42,7 @@ TEST(Reads, ALaterRoundConfirmsEarlierOnes) {
   EXPECT_EQ(ids(reads.confirmed(reads.round())), (std::vector<ReadId>{1, 2}));
 }
 
-TEST(Reads, WhatWasAskedBeforeTheFirstEntryReadsThatEntryToo) {
+TEST(Reads, EarlyReadsWaitForFirstEntryOfTerm) {
   Reads reads;
   reads.add(1, Index(5));
   (void)reads.begin_round();
@@ -50,7 +50,7 @@ TEST(Reads, WhatWasAskedBeforeTheFirstEntryReadsThatEntryToo) {
   EXPECT_EQ(reads.confirmed(reads.round()).front().index, Index(8));
 }
 
-TEST(Reads, AreAllDroppedWhenLeadershipIsLost) {
+TEST(Reads, DropsAllOnLossOfLeadership) {
   Reads reads;
   reads.add(1, Index(5));
   (void)reads.begin_round();

@@ -18,16 +18,16 @@ std::uint64_t number(const std::string& word) {
   try {
     return std::stoull(word);
   } catch (const std::exception&) {
-    throw std::invalid_argument("'" + word + "' is no number");
+    throw std::invalid_argument("'" + word + "' is not a number");
   }
 }
 
 NodeId node(const Words& words, std::size_t at) {
-  if (at >= words.size()) throw std::invalid_argument("a node is missing");
+  if (at >= words.size()) throw std::invalid_argument("missing node ID");
   return NodeId(number(words[at]));
 }
 
-// "voters=1,2,3" among the words.
+// Parses an argument such as "voters=1,2,3".
 std::set<NodeId> nodes(const Words& words, const std::string& name) {
   std::set<NodeId> result;
   for (const std::string& word : words) {
@@ -38,7 +38,7 @@ std::set<NodeId> nodes(const Words& words, const std::string& name) {
   return result;
 }
 
-// "heartbeat-ticks=2" among the words.
+// Parses an argument such as "heartbeat-ticks=2".
 std::uint32_t number(const Words& words, const std::string& name, std::uint32_t otherwise) {
   for (const std::string& word : words) {
     if (word.starts_with(name + "=")) return static_cast<std::uint32_t>(number(word.substr(name.size() + 1)));
@@ -49,14 +49,14 @@ std::uint32_t number(const Words& words, const std::string& name, std::uint32_t 
 Options options(const Words& words) {
   Options options;
   options.promotion_lag_max = 2;
-  const bool one_by_one = std::find(words.begin(), words.end(), "one-entry-an-append") != words.end();
+  const bool one_by_one = std::find(words.begin(), words.end(), "one-entry-per-append") != words.end();
   options.append_entries_max = one_by_one ? 1 : 1000;
   options.heartbeat_ticks = number(words, "heartbeat-ticks", options.heartbeat_ticks);
-  options.write_ticks = number(words, "write-ticks", options.write_ticks);
+  options.write_ticks = number(words, "write-timeout-ticks", options.write_ticks);
   return options;
 }
 
-// "1->2", "*->2", or nothing for all; then, optionally, a text the messages must contain.
+// Selects messages by an optional link ("1->2" or "*->2") and an optional substring.
 void messages(ScriptWorld& world, const Words& words, ScriptWorld::Fate fate) {
   NodeId from, to;
   std::string containing;
@@ -93,9 +93,9 @@ const std::map<std::string, Command>& commands() {
        }},
       {"transfer", [](W& w, const Words& a) { w.transfer(node(a, 1), node(a, 2)); }},
       {"disk-full", [](W& w, const Words& a) { w.set_writable(node(a, 1), false); }},
-      {"disk-room", [](W& w, const Words& a) { w.set_writable(node(a, 1), true); }},
-      {"disk-hangs", [](W& w, const Words& a) { w.set_disk_hangs(node(a, 1), true); }},
-      {"disk-answers", [](W& w, const Words& a) { w.set_disk_hangs(node(a, 1), false); }},
+      {"disk-free", [](W& w, const Words& a) { w.set_writable(node(a, 1), true); }},
+      {"disk-stall", [](W& w, const Words& a) { w.set_disk_hangs(node(a, 1), true); }},
+      {"disk-resume", [](W& w, const Words& a) { w.set_disk_hangs(node(a, 1), false); }},
       {"persist",
        [](W& w, const Words& a) { w.persist(node(a, 1), a.size() > 2 ? number(a[2]) : SIZE_MAX); }},
       {"crash", [](W& w, const Words& a) { w.crash(node(a, 1)); }},
@@ -127,11 +127,11 @@ Words split(const std::string& line) {
 void carry_out(ScriptWorld& world, const std::string& step) {
   const Words words = split(step);
   const auto command = commands().find(words.empty() ? "" : words.front());
-  if (command == commands().end()) throw std::invalid_argument("no such command: " + step);
+  if (command == commands().end()) throw std::invalid_argument("unknown command: " + step);
   command->second(world, words);
 }
 
-// One line: steps separated by ";". "quietly" in front leaves out what happens.
+// Runs a line of commands separated by ";". The prefix "quietly" suppresses the trace.
 std::string carry_out_line(ScriptWorld& world, std::string line, bool& broken) {
   const std::string quietly = "quietly ";
   const bool quiet = line.starts_with(quietly);
@@ -149,7 +149,7 @@ std::string carry_out_line(ScriptWorld& world, std::string line, bool& broken) {
   }
   std::string trace = world.take_trace();
   if (quiet) return "";
-  return trace.empty() ? "nothing\n" : trace;
+  return trace.empty() ? "ok\n" : trace;
 }
 
 }  // namespace
@@ -166,7 +166,7 @@ std::string run_script(const std::string& script) {
       continue;
     }
     result += line + "\n----\n" + (broken ? "not reached\n" : carry_out_line(world, line, broken)) + "\n";
-    // What happened last time.
+    // Skip the recorded trace.
     if (std::string next; std::getline(in, next) && next == "----") {
       while (std::getline(in, next) && !next.empty()) {
       }

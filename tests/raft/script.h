@@ -1,15 +1,15 @@
-// Reads a script, runs it, and writes it again with what happened.
+// Interpreter for the scripts in scripts/.
 //
-// A script is a text of steps. Each is a line with a command, a line "----", and what then happened, up to an
-// empty line. Lines that begin with "#" tell the reader what is going on. README.md lists the commands.
+// A script is a sequence of steps. Each step consists of a command line, a line "----", and the resulting
+// trace up to an empty line. Lines that start with "#" are comments. README.md lists the commands.
 #pragma once
 
 #include <string>
 
 namespace vow::raft {
 
-// The script with the outcome of every step as it was in this run. A failed check ends it, and is part of the
-// text.
+// Runs the script and returns it with the actual trace of every step. A failed check ends the run and appears
+// in the trace.
 [[nodiscard]] std::string run_script(const std::string& script);
 
 }  // namespace vow::raft

@@ -1,7 +1,7 @@
-// Every script in scripts/ happens exactly as it is written there.
+// Checks that every script in scripts/ reproduces its recorded trace.
 //
-// After a wanted change of behaviour, VOW_REWRITE_SCRIPTS=1 writes them again; read the difference before you
-// commit it.
+// After an intended change of behaviour, run with VOW_REWRITE_SCRIPTS=1 to update the traces, and review the
+// diff before committing.
 #include "tests/raft/script.h"
 
 #include <cstdlib>
@@ -26,7 +26,7 @@ std::vector<std::string> script_names() {
 
 class Script : public testing::TestWithParam<std::string> {};
 
-TEST_P(Script, HappensAsWritten) {
+TEST_P(Script, MatchesRecordedTrace) {
   const auto path = scripts() / (GetParam() + ".txt");
   std::stringstream written;
   written << std::ifstream(path).rdbuf();

@@ -18,7 +18,7 @@ std::string range(const std::vector<Entry>& entries) {
 std::string describe_members(const Configuration& configuration) {
   const std::string members = "members " + describe(configuration);
   return configuration.version == 1 ? members
-                                    : members + fmt::format(", records of version {}", configuration.version);
+                                    : members + fmt::format(", record version {}", configuration.version);
 }
 
 std::string describe_entry(const Entry& entry) {
@@ -40,7 +40,7 @@ std::string describe_write(const Persist& persist) {
     text += fmt::format(" term={} vote={}", write.hard_state->term.value(), write.hard_state->vote.value());
   }
   if (write.restart_at) text += " restart at " + describe(*write.restart_at);
-  if (write.truncate_from) text += fmt::format(" cut from {}", write.truncate_from->value());
+  if (write.truncate_from) text += fmt::format(" truncate from {}", write.truncate_from->value());
   if (!write.entries.empty()) text += " entries " + range(write.entries);
   if (write.compact_to) text += " compact to " + describe(*write.compact_to);
   return text;
@@ -72,7 +72,7 @@ void ScriptWorld::boot(NodeId id) {
   settle(id);
 }
 
-// Takes what the core has to say until it is silent.
+// Processes the core's output until none is left.
 void ScriptWorld::settle(NodeId id) {
   Node& node = nodes_.at(id);
   if (node.raft == nullptr) return;
@@ -100,10 +100,10 @@ void ScriptWorld::show_output(NodeId id, const Output& output) {
   if (output.install) say(fmt::format("{} installs snapshot {}", who, describe(*output.install)));
   for (const Entry& entry : output.committed) say(fmt::format("{} commits {}", who, describe_entry(entry)));
   for (const ReadReady& read : output.reads)
-    say(fmt::format("{} may read #{} at {}", who, read.id, read.index.value()));
+    say(fmt::format("{} confirms read #{} at {}", who, read.id, read.index.value()));
   for (const ReadId read : output.reads_failed) say(fmt::format("{} fails read #{}", who, read));
   for (const NodeId follower : output.snapshot_wanted)
-    say(fmt::format("{} wants a snapshot sent to {}", who, follower.value()));
+    say(fmt::format("{} requests a snapshot for {}", who, follower.value()));
 }
 
 void ScriptWorld::tick(NodeId id, std::uint32_t times) {
@@ -120,25 +120,25 @@ void ScriptWorld::time_out(NodeId id) {
 
 void ScriptWorld::propose(NodeId id, const std::string& command) {
   const auto at = nodes_.at(id).raft->propose({Payload(command)});
-  if (!at) say(fmt::format("{} refuses: {}", id.value(), to_string(at.error())));
+  if (!at) say(fmt::format("{} rejects: {}", id.value(), to_string(at.error())));
   settle(id);
 }
 
 void ScriptWorld::read(NodeId id, ReadId read) {
   const auto taken = nodes_.at(id).raft->read(read);
-  if (!taken) say(fmt::format("{} refuses: {}", id.value(), to_string(taken.error())));
+  if (!taken) say(fmt::format("{} rejects: {}", id.value(), to_string(taken.error())));
   settle(id);
 }
 
 void ScriptWorld::change_membership(NodeId id, const Membership& wanted) {
   const auto at = nodes_.at(id).raft->change_membership(wanted);
-  if (!at) say(fmt::format("{} refuses: {}", id.value(), to_string(at.error())));
+  if (!at) say(fmt::format("{} rejects: {}", id.value(), to_string(at.error())));
   settle(id);
 }
 
 void ScriptWorld::transfer(NodeId id, NodeId to) {
   const auto taken = nodes_.at(id).raft->transfer_leadership(to);
-  if (!taken) say(fmt::format("{} refuses: {}", id.value(), to_string(taken.error())));
+  if (!taken) say(fmt::format("{} rejects: {}", id.value(), to_string(taken.error())));
   settle(id);
 }
 
@@ -221,7 +221,7 @@ void ScriptWorld::stabilize() {
     messages(NodeId(), NodeId(), Fate::deliver, "");
     if (!moved) return;
   }
-  say("never becomes stable");
+  say("did not stabilize");
 }
 
 void ScriptWorld::isolate(NodeId id) { isolated_.insert(id); }
@@ -262,7 +262,7 @@ void ScriptWorld::show_status() {
                           : f.state == Progress::State::replicate ? "replicate"
                                                                   : "snapshot";
       say(fmt::format("  {} {} match={} next={}{}{}", f.node.value(), state, f.match.value(), f.next.value(),
-                      f.active ? "" : " silent", f.lost_data ? " lost data" : ""));
+                      f.active ? "" : " inactive", f.lost_data ? " lost data" : ""));
     }
   }
 }

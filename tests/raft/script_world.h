@@ -1,5 +1,5 @@
-// A few consensus cores in a world where everything happens by hand: a message arrives when a script says so,
-// a write is durable when a script says so. All that the cores do is written down.
+// A cluster of Raft cores under manual control. Messages are delivered and writes become durable only when
+// the script says so. All output of the cores is recorded in a trace.
 #pragma once
 
 #include <deque>
@@ -16,41 +16,40 @@ namespace vow::raft {
 
 class ScriptWorld {
  public:
-  // Starts nodes that share this configuration from the beginning, and one with none for every `joiner`.
-  // All have these options, but for their own id and version.
+  // Starts the initial members with a shared configuration and each joiner with an empty one. All nodes use
+  // `options`, apart from their ID and version.
   void start(const Membership& members, const std::set<NodeId>& joiners, const Options& options);
 
   void tick(NodeId node, std::uint32_t times);
-  // Ticks until the node stands for election.
+  // Ticks until the node campaigns.
   void time_out(NodeId node);
   void propose(NodeId node, const std::string& command);
   void read(NodeId node, ReadId id);
   void change_membership(NodeId node, const Membership& wanted);
   void transfer(NodeId node, NodeId to);
   void set_writable(NodeId node, bool writable);
-  // While it does, no write becomes durable, and none fails.
+  // While the disk is stalled, writes neither complete nor fail.
   void set_disk_hangs(NodeId node, bool hangs);
 
-  // Completes this many of the oldest writes that are outstanding at the node, or all.
+  // Completes up to `count` of the node's oldest pending writes.
   void persist(NodeId node, std::size_t count);
-  // What is not durable is gone.
+  // Stops the node and discards its state that is not durable.
   void crash(NodeId node);
   void restart(NodeId node);
-  // Restarts it with a program that understands records up to this version.
+  // Restarts the node with support for records up to `version`.
   void upgrade(NodeId node, std::uint32_t version);
 
   enum class Fate { deliver, drop, duplicate };
-  // What is in flight now on this link; 0 stands for every node. Only messages whose text contains
-  // `containing`.
+  // Applies `action` to the in-flight messages on a link whose text contains `substring`. 0 matches any node.
   void messages(NodeId from, NodeId to, Fate fate, const std::string& containing);
-  // Persists and delivers until nothing moves any more.
+  // Persists writes and delivers messages until the cluster is idle.
   void stabilize();
   void isolate(NodeId node);
   void heal();
 
-  // Takes a durable snapshot of all that was handed out, and drops the log up to there.
+  // Takes a durable snapshot of all delivered entries and compacts the log up to it.
   void compact(NodeId node);
-  // The follower receives the node's newest snapshot.
+  // Delivers the latest snapshot of `from` to `to`.
   void send_snapshot(NodeId from, NodeId to);
 
   void show_status();
@@ -60,7 +59,7 @@ class ScriptWorld {
   [[nodiscard]] std::string take_trace() { return std::exchange(trace_, {}); }
 
  private:
-  // What survives a crash.
+  // The state that survives a crash.
   struct Durable {
     HardState hard_state;
     LogPosition snapshot;
@@ -73,7 +72,7 @@ class ScriptWorld {
     std::deque<Persist> writes;
     bool disk_hangs = false;
     std::uint32_t version = 1;
-    std::unique_ptr<Raft> raft;  // none while crashed
+    std::unique_ptr<Raft> raft;  // null while the node is down
   };
 
   void settle(NodeId id);

@@ -5,14 +5,14 @@ vow_test(storage OPTIMIZED
   LABELS asan)
 
 vow_test(snapshot OPTIMIZED
-  SOURCES snapshot/snapshot_contract.cc snapshot/snapshot_crashes.cc snapshot/snapshot_damage_test.cc snapshot/snapshot_samples.cc snapshot/snapshot_store_test.cc
+  SOURCES snapshot/snapshot_contract.cc snapshot/snapshot_crashes.cc snapshot/snapshot_corruption_test.cc snapshot/snapshot_samples.cc snapshot/snapshot_store_test.cc
   DEPENDS storage test_support
   LABELS asan)
 
-vow_test(snapshot_plants
+vow_test(snapshot_injected
   SOURCES snapshot/snapshot_crashes.cc snapshot/injected_bugs_test.cc snapshot/snapshot_samples.cc
   DEPENDS storage_injected test_support_injected)
-vow_test(storage_decay OPTIMIZED
+vow_test(storage_bit_flip OPTIMIZED
   SOURCES log/bit_flip_test.cc log/log_model.cc log/sqlite_medium.cc
   DEPENDS storage test_support
   LABELS slow)

@@ -1,4 +1,4 @@
-// A process that may open no more files loses nothing by it: its stores refuse, as when the disk is full.
+// Tests that running out of file descriptors is a transient error, like a full disk, and loses no data.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -21,7 +21,7 @@ Result<SnapshotMeta> save(SnapshotStore& store, std::uint64_t index) {
   return (*writer)->finish();
 }
 
-TEST(OpenFiles, ASnapshotThatFindsNoneLeftIsSavedLater) {
+TEST(OpenFiles, SnapshotSucceedsAfterDescriptorsAreFreed) {
   const vow::testing::TemporaryDirectory directory;
   const auto disk = PosixDisk::open_directory(directory.path()).value();
   const auto store = FileSnapshotStore::open_on(*disk).value();
@@ -39,7 +39,7 @@ TEST(OpenFiles, ASnapshotThatFindsNoneLeftIsSavedLater) {
   EXPECT_EQ(store->latest().value()->id.at.index, Index(2));
 }
 
-TEST(OpenFiles, SqliteSaysSoToo) {
+TEST(OpenFiles, SqliteReportsNoSpace) {
   const vow::testing::TemporaryDirectory directory;
   const auto open = [&] {
     return Connection::open(directory.path() + "/log", SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr);

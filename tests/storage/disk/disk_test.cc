@@ -1,4 +1,4 @@
-// What every Disk must do. What the faulty one does on top of it is in tests/support/faulty_disk_test.cc.
+// Contract tests for every Disk. Fault injection is tested in tests/support/faulty_disk_test.cc.
 #include <filesystem>
 #include <functional>
 
@@ -35,7 +35,7 @@ class EveryDisk : public ::testing::TestWithParam<DiskForm> {
   std::unique_ptr<Disk> disk_ = GetParam().make(directory_);
 };
 
-TEST_P(EveryDisk, ReadsWhatWasWrittenAndLessOnlyAtTheEnd) {
+TEST_P(EveryDisk, ReadsAreShortOnlyAtEndOfFile) {
   const auto file = create(*disk_, "a");
   ASSERT_TRUE(file->write(0, "hello world").ok());
   ASSERT_TRUE(file->write(6, "there").ok());
@@ -51,7 +51,7 @@ TEST_P(EveryDisk, FillsGapsWithZeros) {
   EXPECT_EQ(file->read(0, 10).value(), std::string("\0\0\0x", 4));
 }
 
-TEST_P(EveryDisk, TruncatesBothWays) {
+TEST_P(EveryDisk, TruncateShrinksAndExtends) {
   const auto file = create(*disk_, "a");
   ASSERT_TRUE(file->write(0, "abcdef").ok());
   ASSERT_TRUE(file->truncate(2).ok());
@@ -60,20 +60,20 @@ TEST_P(EveryDisk, TruncatesBothWays) {
   EXPECT_EQ(file->read(0, 10).value(), std::string("ab\0\0", 4));
 }
 
-TEST_P(EveryDisk, OpensExistingFilesAsTheyAre) {
+TEST_P(EveryDisk, CreateKeepsExistingContent) {
   ASSERT_TRUE(create(*disk_, "a")->write(0, "kept").ok());
   create(*disk_, "a");
   EXPECT_EQ(content(*disk_, "a"), "kept");
 }
 
-TEST_P(EveryDisk, SaysThatAFileIsAbsent) {
+TEST_P(EveryDisk, ReportsMissingFile) {
   EXPECT_EQ(fault_of(disk_->open("none", Disk::Open::existing)), Fault::absent);
   EXPECT_EQ(fault_of(disk_->remove("none")), Fault::absent);
   EXPECT_EQ(fault_of(disk_->rename("none", "other")), Fault::absent);
   EXPECT_FALSE(disk_->exists("none").value());
 }
 
-TEST_P(EveryDisk, RenamesOverAnotherAndRemoves) {
+TEST_P(EveryDisk, RenameReplacesTarget) {
   ASSERT_TRUE(create(*disk_, "new")->write(0, "new").ok());
   ASSERT_TRUE(create(*disk_, "old")->write(0, "old").ok());
   ASSERT_TRUE(disk_->rename("new", "old").ok());
@@ -89,8 +89,8 @@ TEST_P(EveryDisk, ListsInOrderAndSyncs) {
   EXPECT_THAT(disk_->list().value(), ElementsAre("a", "b", "c"));
 }
 
-TEST_P(EveryDisk, KeepsAnOpenFileThatWasRemoved) {
-  // Also a large one, whose space is given back little by little.
+TEST_P(EveryDisk, RemovedFileStaysReadableWhileOpen) {
+  // Includes a large file, whose space is normally freed incrementally.
   for (const std::size_t size : {7u, 5u << 20}) {
     const std::string bytes(size, 'b');
     const auto file = disk_->open("a", Disk::Open::create).value();
@@ -116,18 +116,18 @@ INSTANTIATE_TEST_SUITE_P(
         DiskForm{"Faulty", [](const auto&) { return std::make_unique<FaultyDisk>(Random(1)); }}),
     [](const auto& form) { return form.param.name; });
 
-TEST(PosixDisk, ServesOneOwnerAtATime) {
+TEST(PosixDisk, LocksDirectory) {
   const TemporaryDirectory directory;
   auto first = PosixDisk::open_directory(directory.path());
   ASSERT_TRUE(first.ok());
   const auto second = PosixDisk::open_directory(directory.path());
   ASSERT_FALSE(second.ok());
-  EXPECT_THAT(second.error().what, ::testing::HasSubstr("another process uses this data directory"));
+  EXPECT_THAT(second.error().what, ::testing::HasSubstr("another process is using this data directory"));
   std::move(first).value().reset();
   EXPECT_TRUE(PosixDisk::open_directory(directory.path()).ok());
 }
 
-TEST(PosixDisk, LeavesALinkToARemovedFileWhole) {
+TEST(PosixDisk, RemoveKeepsHardLinkIntact) {
   const TemporaryDirectory directory;
   const auto disk = PosixDisk::open_directory(directory.path()).value();
   const std::string bytes(3u << 20, 'b');
@@ -137,17 +137,17 @@ TEST(PosixDisk, LeavesALinkToARemovedFileWhole) {
   EXPECT_EQ(std::filesystem::file_size(directory.path() + "/backup"), bytes.size());
 }
 
-TEST(PosixDisk, SaysThatADirectoryIsAbsent) {
+TEST(PosixDisk, ReportsMissingDirectory) {
   EXPECT_EQ(fault_of(PosixDisk::open_directory("/nonexistent/vow")), Fault::absent);
 }
 
-TEST(PosixFile, SaysThatThereIsNoRoom) {
+TEST(PosixFile, ReportsFullDisk) {
   const int descriptor = ::open("/dev/full", O_RDWR | O_CLOEXEC);
   if (descriptor == -1) GTEST_SKIP() << "this system has no /dev/full";
   PosixFile file(descriptor, "/dev/full");
   const auto written = file.write(0, "x");
   EXPECT_EQ(fault_of(written), Fault::no_space);
-  EXPECT_THAT(written.error().what, ::testing::HasSubstr("writing /dev/full failed"));
+  EXPECT_THAT(written.error().what, ::testing::HasSubstr("cannot write /dev/full"));
 }
 
 }  // namespace

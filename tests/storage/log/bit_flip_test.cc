@@ -1,8 +1,8 @@
-// One flipped bit anywhere in a log's files: the store is refused, or everything reads as it was. Never other
-// entries, never fewer, never a crash.
+// Tests that after a single bit flip anywhere in the log's files, the store either reports an error or
+// returns the original content. It must never return different or fewer entries, or crash.
 //
-// By default one bit of each byte is flipped, and few of the stores that were let pass are written to; with
-// VOW_ALL_BITS=1 in the environment all eight, and many.
+// By default the test flips one bit per byte and writes to few of the stores that still open. With
+// VOW_ALL_BITS=1 it flips all eight bits and writes to many more.
 #include <cstdlib>
 #include <memory>
 #include <string_view>
@@ -19,7 +19,7 @@ using testing::FaultyDisk;
 
 constexpr LogGeometry tiny_geometry{.page_bytes = 512, .wal_bytes = 8u << 10};
 
-// A moment in the life of a store: its files, and what they must read as.
+// A copy of a store's files and their expected content.
 struct Moment {
   FaultyDisk disk{Random(1)};
   LogModel content;
@@ -32,7 +32,7 @@ LogWrite append(const LogModel& to, std::size_t count, std::size_t bytes) {
   return write;
 }
 
-// A store that a test writes to until it is in the state it is after.
+// Drives a store into the state that a test needs.
 class Life {
  public:
   Life() {
@@ -69,7 +69,7 @@ std::unique_ptr<Moment> before_any_checkpoint() {
   return life.now();
 }
 
-// The database is synced, the write-ahead log not yet begun anew: the commit that follows is not there.
+// The database is synced, but the WAL has not been restarted and the next commit is not yet written.
 std::unique_ptr<Moment> right_after_a_checkpoint() {
   Life life;
   std::unique_ptr<Moment> moment;
@@ -81,7 +81,7 @@ std::unique_ptr<Moment> right_after_a_checkpoint() {
   return moment;
 }
 
-// Frames of an older generation lie behind those of the new one.
+// Frames of an older generation follow those of the current one.
 std::unique_ptr<Moment> write_ahead_log_begun_anew() {
   Life life;
   life.write_until_checkpoint();
@@ -89,7 +89,7 @@ std::unique_ptr<Moment> write_ahead_log_begun_anew() {
   return life.now();
 }
 
-// With free pages in the database, rows that are garbage, and a compacted base within a run.
+// The database has free pages and garbage rows, and the base lies inside a run.
 std::unique_ptr<Moment> after_a_long_life() {
   Life life;
   for (int i = 0; i < 6; ++i) life.write_until_checkpoint();
@@ -102,8 +102,7 @@ bool refuses(const Error& error) {
          error.fault == Fault::wrong_identity;
 }
 
-// What the store still says after further writes, a checkpoint among them, must hold too: a flipped bit that
-// was let pass may not strike later.
+// Checks that an undetected bit flip does not surface after further writes, including a checkpoint.
 void expect_unharmed_later(SqliteMedium& medium, const Moment& moment) {
   LogModel expected = moment.content;
   for (int i = 0; i < 12; ++i) {
@@ -118,7 +117,7 @@ void expect_unharmed_later(SqliteMedium& medium, const Moment& moment) {
   const auto reopened = medium.reopen_after_crash();
   const auto found = reopened.ok() ? observe(medium.store()) : Result<LogModel>(Failure{reopened.error()});
   if (found.ok()) {
-    EXPECT_TRUE(*found == expected) << "other content, later on";
+    EXPECT_TRUE(*found == expected) << "the content differs after further writes";
   } else {
     EXPECT_TRUE(refuses(found.error())) << found.error().what;
   }
@@ -131,7 +130,7 @@ struct Scene {
 
 class BitFlip : public ::testing::TestWithParam<Scene> {};
 
-TEST_P(BitFlip, IsRefusedOrDoesNoHarm) {
+TEST_P(BitFlip, IsDetectedOrHarmless) {
   const std::unique_ptr<Moment> moment = GetParam().play();
   ASSERT_NE(moment, nullptr);
   const char* all_bits = std::getenv("VOW_ALL_BITS");
@@ -142,7 +141,7 @@ TEST_P(BitFlip, IsRefusedOrDoesNoHarm) {
   std::uint64_t harmless = 0;
   SqliteMedium medium(2);
   ASSERT_TRUE(medium.open_copy_of(moment->disk, some_identity).ok());
-  ASSERT_EQ(observe(medium.store()).value(), moment->content) << "the unharmed store differs already";
+  ASSERT_EQ(observe(medium.store()).value(), moment->content) << "the content differs before any bit is flipped";
   for (const std::string& name : moment->disk.names()) {
     const std::uint64_t bits = moment->disk.peek(name)->size() * 8;
     for (std::uint64_t at = 0; at < bits; at += stride) {
@@ -160,30 +159,30 @@ TEST_P(BitFlip, IsRefusedOrDoesNoHarm) {
       const auto found = observe(medium.store());
       ASSERT_TRUE(found.ok()) << name << " bit " << bit << ": " << found.error().what;
       ASSERT_TRUE(*found == moment->content)
-          << name << " bit " << bit << ": other content, with a straight face";
+          << name << " bit " << bit << ": wrong content returned without an error";
       if (harmless % written_to == 0) expect_unharmed_later(medium, *moment);
       ASSERT_FALSE(HasFailure()) << name << " bit " << bit;
     }
   }
-  RecordProperty("refused", std::to_string(refused));
+  RecordProperty("detected", std::to_string(refused));
   RecordProperty("harmless", std::to_string(harmless));
-  EXPECT_GT(refused, 1000u) << "hardly any flip was noticed: the test is blind";
-  EXPECT_GT(harmless, 100u) << "bits that nothing depends on should not matter";
+  EXPECT_GT(refused, 1000u) << "too few flips were detected for a meaningful test";
+  EXPECT_GT(harmless, 100u) << "flips of unused bits should be harmless";
 }
 
-INSTANTIATE_TEST_SUITE_P(Moments, BitFlip,
+INSTANTIATE_TEST_SUITE_P(States, BitFlip,
                          ::testing::Values(Scene{"BeforeAnyCheckpoint", before_any_checkpoint},
-                                           Scene{"RightAfterACheckpoint", right_after_a_checkpoint},
-                                           Scene{"WriteAheadLogBegunAnew", write_ahead_log_begun_anew},
-                                           Scene{"AfterALongLife", after_a_long_life}),
+                                           Scene{"AfterCheckpoint", right_after_a_checkpoint},
+                                           Scene{"AfterWalRestart", write_ahead_log_begun_anew},
+                                           Scene{"AfterManyCheckpoints", after_a_long_life}),
                          [](const auto& scene) { return scene.param.name; });
 
-TEST(SqliteLogClosing, ChangesNothing) {
+TEST(SqliteLogClosing, WritesNothing) {
   Life life;
   life.append_and_compact();
   const std::uint64_t steps = life.medium.disk().counters().steps;
   life.medium.close();
-  EXPECT_EQ(life.medium.disk().counters().steps, steps) << "a clean close must leave what kill -9 leaves";
+  EXPECT_EQ(life.medium.disk().counters().steps, steps) << "a clean close must leave the same files as kill -9";
 }
 
 }  // namespace

@@ -22,7 +22,7 @@ LogWrite five_entries() {
           .entries = {entry(1, 1), entry(2, 1), entry(3, 1), entry(4, 2), entry(5, 2)}};
 }
 
-// What the store answers now, and the same again after kill -9 and after a power loss.
+// Returns the store's content and checks that it survives kill -9 and a power loss.
 LogModel lasting_content(LogMedium& medium) {
   LogModel now = observe(medium.store()).value();
   EXPECT_TRUE(medium.reopen_after_crash().ok());
@@ -37,11 +37,11 @@ LogModel lasting_content(LogMedium& medium) {
 std::unique_ptr<LogMedium> LogContract::new_medium(std::uint64_t seed) {
   std::unique_ptr<LogMedium> medium = GetParam().make_medium(seed);
   const auto created = medium->create(identity_);
-  VOW_CHECK(created.ok(), "creating a store failed: {}", created.error().what);
+  VOW_CHECK(created.ok(), "cannot create the store: {}", created.error().what);
   return medium;
 }
 
-TEST_P(LogContract, BeginsEmptyAndKnowsWhoseItIs) {
+TEST_P(LogContract, StartsEmptyWithIdentity) {
   const auto medium = new_medium(1);
   EXPECT_EQ(lasting_content(*medium), LogModel());
   EXPECT_EQ(medium->store().last(), at(0, 0));
@@ -49,7 +49,7 @@ TEST_P(LogContract, BeginsEmptyAndKnowsWhoseItIs) {
   EXPECT_THAT(medium->store().read(Index(1), no_limit).value(), IsEmpty());
 }
 
-TEST_P(LogContract, KeepsWhatItAcknowledged) {
+TEST_P(LogContract, PersistsAcknowledgedWrites) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {five_entries()}).ok());
   const LogModel content = lasting_content(*medium);
@@ -60,14 +60,14 @@ TEST_P(LogContract, KeepsWhatItAcknowledged) {
   EXPECT_EQ(medium->store().identity(), identity_);
 }
 
-TEST_P(LogContract, KeepsAVoteWithoutAnyEntry) {
+TEST_P(LogContract, PersistsVoteWithoutEntries) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {{.hard_state = HardState{Term(9), NodeId(0)}}}).ok());
   ASSERT_TRUE(write(*medium, {{.hard_state = HardState{Term(9), NodeId(2)}}}).ok());
   EXPECT_EQ(lasting_content(*medium).hard_state, (HardState{Term(9), NodeId(2)}));
 }
 
-TEST_P(LogContract, KeepsPayloadsByteForByte) {
+TEST_P(LogContract, PreservesPayloadBytes) {
   const auto medium = new_medium(1);
   std::string all_bytes;
   for (int c = 0; c < 256; ++c) all_bytes.push_back(static_cast<char>(c));
@@ -81,7 +81,7 @@ TEST_P(LogContract, KeepsPayloadsByteForByte) {
   EXPECT_EQ(lasting_content(*medium).entries, entries);
 }
 
-TEST_P(LogContract, CarriesOutTheWritesOfABatchInOrder) {
+TEST_P(LogContract, AppliesBatchInOrder) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(
       write(*medium, {{.hard_state = HardState{Term(1), NodeId(1)}, .entries = {entry(1, 1), entry(2, 1)}},
@@ -93,7 +93,7 @@ TEST_P(LogContract, CarriesOutTheWritesOfABatchInOrder) {
   EXPECT_EQ(content.hard_state, (HardState{Term(2), NodeId(2)}));
 }
 
-TEST_P(LogContract, CarriesOutThePartsOfAWriteInOrder) {
+TEST_P(LogContract, AppliesFieldsOfWriteInOrder) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {five_entries()}).ok());
   ASSERT_TRUE(
@@ -103,7 +103,7 @@ TEST_P(LogContract, CarriesOutThePartsOfAWriteInOrder) {
   EXPECT_THAT(lasting_content(*medium).entries, ElementsAre(entry(21, 2)));
 }
 
-TEST_P(LogContract, DoesNothingForAnEmptyBatch) {
+TEST_P(LogContract, EmptyBatchIsNoOp) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {five_entries()}).ok());
   const LogModel before = observe(medium->store()).value();
@@ -112,7 +112,7 @@ TEST_P(LogContract, DoesNothingForAnEmptyBatch) {
   EXPECT_EQ(lasting_content(*medium), before);
 }
 
-TEST_P(LogContract, ReplacesASuffix) {
+TEST_P(LogContract, ReplacesSuffix) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {five_entries()}).ok());
   ASSERT_TRUE(write(*medium, {{.truncate_from = Index(4), .entries = {entry(4, 3)}}}).ok());
@@ -121,7 +121,7 @@ TEST_P(LogContract, ReplacesASuffix) {
               ElementsAre(entry(1, 1), entry(2, 1), entry(3, 1), entry(4, 3)));
 }
 
-TEST_P(LogContract, TruncatesDownToItsBase) {
+TEST_P(LogContract, TruncatesToBase) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {five_entries(), {.compact_to = at(3, 1)}}).ok());
   ASSERT_TRUE(write(*medium, {{.truncate_from = Index(4)}}).ok());
@@ -129,7 +129,7 @@ TEST_P(LogContract, TruncatesDownToItsBase) {
   EXPECT_THAT(lasting_content(*medium).entries, IsEmpty());
 }
 
-TEST_P(LogContract, BeginsAnewAfterAReceivedSnapshot) {
+TEST_P(LogContract, RestartsAfterSnapshot) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {five_entries()}).ok());
   ASSERT_TRUE(write(*medium, {{.restart_at = at(100, 2)}}).ok());
@@ -143,7 +143,7 @@ TEST_P(LogContract, BeginsAnewAfterAReceivedSnapshot) {
   EXPECT_THAT(lasting_content(*medium).entries, ElementsAre(entry(101, 2)));
 }
 
-TEST_P(LogContract, ForgetsWhatASnapshotHolds) {
+TEST_P(LogContract, CompactsPrefix) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {five_entries()}).ok());
   ASSERT_TRUE(write(*medium, {{.compact_to = at(3, 1)}}).ok());
@@ -154,7 +154,7 @@ TEST_P(LogContract, ForgetsWhatASnapshotHolds) {
   EXPECT_EQ(medium->store().last(), at(6, 2));
 }
 
-TEST_P(LogContract, RemembersItsLastTermWhenEverythingIsCompacted) {
+TEST_P(LogContract, KeepsLastTermAfterFullCompaction) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {five_entries()}).ok());
   ASSERT_TRUE(write(*medium, {{.compact_to = at(5, 2)}}).ok());
@@ -164,7 +164,7 @@ TEST_P(LogContract, RemembersItsLastTermWhenEverythingIsCompacted) {
   EXPECT_EQ(medium->store().base(), at(5, 2));
 }
 
-TEST_P(LogContract, ReadsAsManyEntriesAsFitButAtLeastOne) {
+TEST_P(LogContract, ReadHonorsByteLimit) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {{.entries = {entry(1, 1, 100), entry(2, 1, 100), entry(3, 1, 100)}}}).ok());
   const auto read = [&](std::uint64_t first, std::size_t bytes_max) {
@@ -182,11 +182,11 @@ TEST_P(LogContract, ReadsAsManyEntriesAsFitButAtLeastOne) {
   EXPECT_THAT(read(400, no_limit), IsEmpty());
 }
 
-TEST_P(LogContract, ChangesNothingWhenThereIsNoRoomAndSucceedsWhenThereIs) {
+TEST_P(LogContract, WriteToFullDiskCanBeRetried) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {five_entries()}).ok());
   const LogModel before = observe(medium->store()).value();
-  // More than any slack that a file may have left.
+  // Larger than any preallocated space in the files.
   const LogWrite large = {.hard_state = HardState{Term(3), NodeId(1)},
                           .truncate_from = Index(5),
                           .entries = {entry(5, 3, 8 << 20), entry(6, 3)}};
@@ -204,7 +204,7 @@ TEST_P(LogContract, ChangesNothingWhenThereIsNoRoomAndSucceedsWhenThereIs) {
   EXPECT_EQ(lasting_content(*medium), after);
 }
 
-TEST_P(LogContract, ChangesNothingWhenThereIsNoRoomAndTheProcessDies) {
+TEST_P(LogContract, WriteToFullDiskLeavesNoTraceAfterCrash) {
   const auto medium = new_medium(1);
   ASSERT_TRUE(write(*medium, {five_entries()}).ok());
   const LogModel before = observe(medium->store()).value();
@@ -214,7 +214,7 @@ TEST_P(LogContract, ChangesNothingWhenThereIsNoRoomAndTheProcessDies) {
   EXPECT_EQ(lasting_content(*medium), before);
 }
 
-TEST_P(LogContract, IsBrokenOnceAWriteOrASyncHasFailed) {
+TEST_P(LogContract, FailsPermanentlyAfterIoError) {
   for (const auto call : {LogMedium::Call::write, LogMedium::Call::sync}) {
     const auto medium = new_medium(1);
     ASSERT_TRUE(write(*medium, {five_entries()}).ok());
@@ -227,7 +227,7 @@ TEST_P(LogContract, IsBrokenOnceAWriteOrASyncHasFailed) {
     ASSERT_FALSE(failed.ok());
     EXPECT_EQ(failed.error().fault, Fault::failed);
     for (int attempt = 0; attempt < 2; ++attempt) {
-      EXPECT_FALSE(write(*medium, {lost}).ok()) << "it must never try again";
+      EXPECT_FALSE(write(*medium, {lost}).ok()) << "a failed write must never be retried";
       EXPECT_FALSE(medium->store().read(Index(1), no_limit).ok());
     }
     ASSERT_TRUE(medium->reopen_after_power_loss().ok());

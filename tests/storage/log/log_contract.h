@@ -1,10 +1,9 @@
-// The contract of storage/log/log_store.h as tests, for every form of LogStore. A form brings a LogMedium
-// and says
+// Contract tests for storage/log/log_store.h. Each implementation provides a LogMedium and instantiates them:
 //
-//   INSTANTIATE_TEST_SUITE_P(Memory, LogContract, ::testing::Values(LogForm{...}), name_of_form);
+//   INSTANTIATE_TEST_SUITE_P(Memory, LogContract, ::testing::Values(LogFactory{...}), factory_name);
 //
-// The tests themselves are in log_contract.cc (clause by clause) and log_contract_crash_test.cc (crashes at
-// every step, and random histories), linked into the same program.
+// The tests are in log_contract.cc (one per clause) and log_contract_crash_test.cc (crashes at every step and
+// random histories).
 #pragma once
 
 #include <cstdint>
@@ -19,31 +18,31 @@
 
 namespace vow::storage {
 
-// Where one log lives, and everything that may befall it there. create() comes first; then store() is the
-// open store, until a call of reopen_...() replaces it.
+// The storage under one log, with fault injection. Call create() first. store() then returns the open store
+// until a reopen_...() call replaces it.
 class LogMedium {
  public:
   virtual ~LogMedium() = default;
 
   [[nodiscard]] virtual Result<void> create(Identity identity) = 0;
-  // Kill -9, then a new process opens the store. Whatever error opening gives is passed on.
+  // Simulates kill -9 and reopens the store. Returns any error from opening it.
   [[nodiscard]] virtual Result<void> reopen_after_crash() = 0;
-  // The same after a power loss: what was not synced is gone or not, by chance.
+  // Simulates a power loss, which randomly discards unsynced data, and reopens the store.
   [[nodiscard]] virtual Result<void> reopen_after_power_loss() = 0;
   virtual LogStore& store() = 0;
 
-  // While full, writes that need room are refused with Fault::no_space.
+  // While the medium is full, writes that need space fail with Fault::no_space.
   virtual void set_full(bool full) = 0;
-  // The next write() fails: because a write or a sync to the disk does.
+  // Makes the next write() fail in a disk write or a sync.
   enum class Call : std::uint8_t { write, sync };
   virtual void fail_next(Call call) = 0;
-  // The process dies at its step `steps` + 1 from now, a step being any change of the disk: write() fails
-  // there, and whatever comes after it does, until reopen_...().
+  // Simulates a crash after `steps` more modifications of the disk. That write() and all later calls fail
+  // until the store is reopened.
   virtual void die_after(std::uint64_t steps) = 0;
-  // Whether it has died.
+  // Returns true once the simulated crash has happened.
   [[nodiscard]] virtual bool is_dead() const = 0;
-  // Closes the store and flips one bit of its files, anywhere; the next call must be reopen_after_crash().
-  // False, having done nothing, if the form keeps no files.
+  // Closes the store and flips a random bit in its files. The next call must be reopen_after_crash(). Returns
+  // false and does nothing if the implementation has no files.
   virtual bool close_and_flip_a_bit(Random& random) = 0;
 };
 
@@ -58,7 +57,7 @@ class LogContract : public ::testing::TestWithParam<LogForm> {
  protected:
   static constexpr Identity identity_{CellId(7), NodeId(11)};
 
-  // A medium with a new, empty store.
+  // Returns a medium with a new, empty store.
   static std::unique_ptr<LogMedium> new_medium(std::uint64_t seed);
 };
 

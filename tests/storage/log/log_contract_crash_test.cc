@@ -1,4 +1,4 @@
-// The contract of LogStore under crashes at every step, random histories and decay.
+// LogStore contract tests with crashes at every step, random histories and bit flips.
 #include <gmock/gmock.h>
 
 #include "tests/storage/log/log_contract.h"
@@ -9,11 +9,11 @@ namespace {
 
 using ::testing::AnyOf;
 
-// Dies at this step of writing the batch, and says whether the step was reached.
+// Writes the batch with a crash at `step`. Returns true if that step was reached.
 bool dies_writing(LogMedium& medium, const std::vector<LogWrite>& batch, std::uint64_t step) {
   medium.die_after(step);
   const auto written = medium.store().write(batch);
-  EXPECT_EQ(written.ok(), !medium.is_dead()) << "acknowledged by a dead process, or refused by a living one";
+  EXPECT_EQ(written.ok(), !medium.is_dead()) << "the write must fail if and only if it crashed";
   return medium.is_dead();
 }
 
@@ -21,7 +21,7 @@ Result<void> reopen(LogMedium& medium, Random& random) {
   return random.chance(0.5) ? medium.reopen_after_crash() : medium.reopen_after_power_loss();
 }
 
-// The states that a log went through, each batch leading from one to the next.
+// The sequence of states of a log, one per batch.
 class History {
  public:
   explicit History(std::uint64_t seed) : random_(seed) {}
@@ -33,7 +33,7 @@ class History {
   }
   [[nodiscard]] const LogModel& now() const { return states_.back(); }
   [[nodiscard]] const LogModel& before() const { return states_[states_.size() - 2]; }
-  // The process crashed during the last batch, and this is what was found.
+  // Adopts the state that was recovered after a crash during the last batch.
   void settle_on(const LogModel& found) {
     if (found == before()) states_.pop_back();
   }
@@ -46,7 +46,7 @@ class History {
 
 }  // namespace
 
-TEST_P(LogContract, IsAtomicWhereverTheProcessDies) {
+TEST_P(LogContract, IsAtomicAtEveryCrashPoint) {
   for (std::uint64_t seed = 0; seed < 6; ++seed) {
     std::uint64_t step = 0;
     for (bool died = true; died; ++step) {
@@ -66,15 +66,15 @@ TEST_P(LogContract, IsAtomicWhereverTheProcessDies) {
       if (died) {
         ASSERT_THAT(found, AnyOf(history.before(), history.now())) << "seed " << seed << " step " << step;
       } else {
-        ASSERT_EQ(found, history.now()) << "acknowledged, and gone; seed " << seed;
+        ASSERT_EQ(found, history.now()) << "an acknowledged batch was lost; seed " << seed;
       }
-      ASSERT_LT(step, 10'000u) << "a write without an end";
+      ASSERT_LT(step, 10'000u) << "the write never completes";
     }
-    ASSERT_GE(step, 2u) << "the process never died: the test is blind";
+    ASSERT_GE(step, 2u) << "no crash was injected";
   }
 }
 
-TEST_P(LogContract, EqualsItsModelThroughRandomHistories) {
+TEST_P(LogContract, MatchesModelOnRandomHistories) {
   std::uint64_t deaths = 0;
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
@@ -101,10 +101,10 @@ TEST_P(LogContract, EqualsItsModelThroughRandomHistories) {
       ASSERT_EQ(observe(medium->store()).value(), history.now());
     }
   }
-  EXPECT_GT(deaths, 50u) << "the process hardly ever died: the test is blind";
+  EXPECT_GT(deaths, 50u) << "too few crashes for a meaningful test";
 }
 
-TEST_P(LogContract, NeverAnswersWithOtherEntriesThanItWasGiven) {
+TEST_P(LogContract, NeverReturnsCorruptEntries) {
   for (std::uint64_t seed = 0; seed < 150; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     const auto medium = new_medium(seed);
@@ -114,11 +114,11 @@ TEST_P(LogContract, NeverAnswersWithOtherEntriesThanItWasGiven) {
       history.add(batch);
       ASSERT_TRUE(medium->store().write(batch).ok());
     }
-    if (!medium->close_and_flip_a_bit(history.random())) GTEST_SKIP() << "this form keeps no files";
+    if (!medium->close_and_flip_a_bit(history.random())) GTEST_SKIP() << "this implementation has no files";
     const auto reopened = medium->reopen_after_crash();
     const auto found = reopened.ok() ? observe(medium->store()) : Result<LogModel>(Failure{reopened.error()});
     if (found.ok()) {
-      EXPECT_EQ(*found, history.now()) << "other content, with a straight face";
+      EXPECT_EQ(*found, history.now()) << "wrong content returned without an error";
     } else {
       EXPECT_THAT(found.error().fault, AnyOf(Fault::damaged, Fault::wrong_version, Fault::wrong_identity))
           << found.error().what;

@@ -67,10 +67,10 @@ Result<LogModel> observe(LogStore& store) {
   while (seen.last().index < store.last().index) {
     auto entries = store.read(seen.last().index.next(), 10'000);
     if (!entries.ok()) return Failure{entries.error()};
-    VOW_CHECK(!entries->empty(), "a read within the log found nothing");
+    VOW_CHECK(!entries->empty(), "a read within the log returned no entries");
     for (Entry& e : *entries) seen.entries.push_back(std::move(e));
   }
-  VOW_CHECK(seen.last() == store.last(), "the last entry is not what last() says");
+  VOW_CHECK(seen.last() == store.last(), "the last entry does not match last()");
   return seen;
 }
 

@@ -1,4 +1,4 @@
-// The dumbest log there is, and random histories for it: every LogStore is compared with it.
+// A trivial model of the log, against which every LogStore is compared, and a generator of random histories.
 #pragma once
 
 #include <ostream>
@@ -21,13 +21,13 @@ struct LogModel {
 
 std::ostream& operator<<(std::ostream& out, const LogModel& model);
 
-// All that a store answers; an error of its reads fails as an error.
+// Reads the store's whole content, or returns the first read error.
 [[nodiscard]] Result<LogModel> observe(LogStore& store);
 
-// An entry with a payload that no other entry has.
+// Returns an entry with a unique payload.
 [[nodiscard]] Entry entry(std::uint64_t index, std::uint64_t term, std::size_t bytes = 20);
 
-// A batch that a Raft node in this state could write.
+// Returns a random batch that a Raft node in state `from` could write.
 [[nodiscard]] std::vector<LogWrite> random_batch(Random& random, LogModel from);
 
 }  // namespace vow::storage

@@ -8,7 +8,7 @@
 namespace vow::storage {
 namespace {
 
-// A medium that nothing befalls: a write is a single step, and memory outlives the process.
+// A medium in which each write is a single step and memory survives a crash.
 class MemoryMedium final : public LogMedium {
  public:
   explicit MemoryMedium(std::uint64_t seed) : random_(seed) {}
@@ -44,7 +44,7 @@ INSTANTIATE_TEST_SUITE_P(Memory, LogContract,
                              [](std::uint64_t seed) { return std::make_unique<MemoryMedium>(seed); }}),
                          name_of_form);
 
-// Each write breaks a rule, given a log of entries 1 to 3, compacted to 1.
+// Each test violates a rule on a log that has entries 1 to 3 and is compacted to 1.
 class MemoryLogStoreRules : public ::testing::Test {
  protected:
   MemoryLogStoreRules() {
@@ -62,12 +62,12 @@ class MemoryLogStoreRules : public ::testing::Test {
   MemoryLogStore store_{Identity{CellId(1), NodeId(1)}};
 };
 
-TEST_F(MemoryLogStoreRules, TermsOnlyRise) {
+TEST_F(MemoryLogStoreRules, TermsNeverDecrease) {
   expect_refused({.hard_state = HardState{Term(4), NodeId(1)}});
   expect_refused({.entries = {entry(4, 4)}});
 }
 
-TEST_F(MemoryLogStoreRules, AVoteIsNeverChanged) {
+TEST_F(MemoryLogStoreRules, VoteNeverChanges) {
   expect_refused({.hard_state = HardState{Term(5), NodeId(2)}});
   expect_refused({.hard_state = HardState{Term(5), NodeId(0)}});
 }
@@ -78,14 +78,14 @@ TEST_F(MemoryLogStoreRules, EntriesAreContiguous) {
   expect_refused({.entries = {entry(4, 5), entry(6, 5)}});
 }
 
-TEST_F(MemoryLogStoreRules, WhatWasCompactedStaysSo) {
+TEST_F(MemoryLogStoreRules, CompactedEntriesAreInaccessible) {
   expect_refused({.truncate_from = Index(1)});
   expect_refused({.restart_at = LogPosition{Index(0), Term(0)}});
   expect_refused({.compact_to = LogPosition{Index(0), Term(0)}});
   EXPECT_THROW((void)store_.read(Index(1), 100), CheckFailed);
 }
 
-TEST_F(MemoryLogStoreRules, OnlyPositionsInTheLogAreCompactedTo) {
+TEST_F(MemoryLogStoreRules, PositionsMustBeInLog) {
   expect_refused({.compact_to = LogPosition{Index(2), Term(5)}});
   expect_refused({.compact_to = LogPosition{Index(4), Term(5)}});
   expect_refused({.truncate_from = Index(5)});

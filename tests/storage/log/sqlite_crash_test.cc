@@ -1,8 +1,8 @@
-// The SQLite log when the power goes, or the disk fails, at every step of a script: creation, commits,
-// checkpoints, compaction, truncation.
+// Injects a power loss or a disk error at every step of a script that covers creation, commits, checkpoints,
+// compaction and truncation.
 //
-// What was acknowledged is there; at most the one batch that was not is there besides, wholly or not at all;
-// and a torn tail is no damage: the store always opens again.
+// Every acknowledged batch must survive, the single unacknowledged batch must be atomic, and the store must
+// always reopen, because a torn tail is not corruption.
 #include <gmock/gmock.h>
 
 #include "tests/storage/log/log_model.h"
@@ -28,7 +28,7 @@ std::vector<LogWrite> script_batch(int number, const LogModel& from) {
   return {write};
 }
 
-// Runs the script until something fails, and knows what must be there and what may be.
+// Runs the script until a write fails, and tracks the acknowledged and the attempted state.
 class Script {
  public:
   explicit Script(SqliteMedium& medium) : medium_(medium) {}
@@ -38,7 +38,7 @@ class Script {
     if (is_created_) write_on();
   }
   void create() { is_created_ = medium_.create(some_identity).ok(); }
-  // The rest of the script, in a store that was reopened.
+  // Runs the rest of the script on an open store.
   void write_on() {
     while (number_ < script_length) {
       const auto batch = script_batch(number_, acknowledged_);
@@ -57,7 +57,7 @@ class Script {
   [[nodiscard]] bool is_done() const { return number_ == script_length; }
   [[nodiscard]] const Error& last_error() const { return last_error_; }
 
-  // What was acknowledged, or that and the batch that failed.
+  // Expects the acknowledged state, with or without the failed batch.
   void expect_nothing_lost() {
     const auto found = observe(medium_.store());
     ASSERT_TRUE(found.ok()) << found.error().what;
@@ -69,7 +69,7 @@ class Script {
   void expect_to_open(const Result<void>& opened) {
     if (!is_created_ && !opened.ok() && opened.error().fault == Fault::absent) {
       const auto created = medium_.create(some_identity);
-      ASSERT_TRUE(created.ok()) << "what an interrupted creation left is in the way: "
+      ASSERT_TRUE(created.ok()) << "remnants of an interrupted creation block a new one: "
                                 << created.error().what;
     } else {
       ASSERT_TRUE(opened.ok()) << opened.error().what;
@@ -95,7 +95,7 @@ std::uint64_t steps_of_the_script() {
   return medium.disk().counters().steps;
 }
 
-TEST(SqliteLogCrash, SurvivesThePowerGoingAtEveryStep) {
+TEST(SqliteLogCrash, SurvivesPowerLossAtEveryStep) {
   const std::uint64_t steps = steps_of_the_script();
   for (std::uint64_t step = 0; step < steps; ++step) {
     for (std::uint64_t seed = 0; seed < 4; ++seed) {
@@ -115,8 +115,8 @@ TEST(SqliteLogCrash, SurvivesThePowerGoingAtEveryStep) {
   }
 }
 
-// Creation writes several files and names; each may survive without the others.
-TEST(SqliteLogCrash, SurvivesThePowerGoingDuringItsCreation) {
+// Creation writes several files and directory entries, each of which may persist independently.
+TEST(SqliteLogCrash, SurvivesPowerLossDuringCreation) {
   SqliteMedium whole(1);
   ASSERT_TRUE(whole.create(some_identity).ok());
   for (std::uint64_t step = 0; step < whole.disk().counters().steps; ++step) {
@@ -133,8 +133,8 @@ TEST(SqliteLogCrash, SurvivesThePowerGoingDuringItsCreation) {
   }
 }
 
-// One torn tail upon another, with crashes in the openings between them.
-TEST(SqliteLogCrash, SurvivesThePowerGoingAgainAndAgain) {
+// Produces successive torn tails, with crashes during the recoveries between them.
+TEST(SqliteLogCrash, SurvivesRepeatedPowerLoss) {
   std::uint64_t openings_cut_short = 0;
   for (std::uint64_t seed = 0; seed < 300; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
@@ -167,22 +167,22 @@ TEST(SqliteLogCrash, SurvivesThePowerGoingAgainAndAgain) {
     script.expect_nothing_lost();
     ASSERT_FALSE(HasFailure());
   }
-  EXPECT_GT(openings_cut_short, 50u) << "openings were hardly ever cut short: the test is blind";
+  EXPECT_GT(openings_cut_short, 50u) << "too few recoveries were interrupted";
 }
 
-TEST(SqliteLogCrash, SurvivesEveryCallOfTheDiskFailingOnce) {
+TEST(SqliteLogCrash, SurvivesErrorInEveryDiskCall) {
   for (const Trouble trouble :
        {Trouble::read_error, Trouble::short_read, Trouble::write_error, Trouble::truncate_error,
         Trouble::sync_error, Trouble::create_error, Trouble::rename_error, Trouble::remove_error,
         Trouble::directory_sync_error}) {
     for (std::uint64_t spared = 0;; ++spared) {
-      SCOPED_TRACE("trouble " + std::to_string(static_cast<int>(trouble)) + " after " +
+      SCOPED_TRACE("fault " + std::to_string(static_cast<int>(trouble)) + " after " +
                    std::to_string(spared));
       SqliteMedium medium(spared);
       Script script(medium);
       medium.disk().inject(trouble, spared);
       script.run();
-      if (medium.disk().counters().faults == 0) break;  // there are no more such calls
+      if (medium.disk().counters().faults == 0) break;  // no calls of this kind remain
       if (!script.is_done()) {
         EXPECT_EQ(script.last_error().what.empty() ? Fault::failed : script.last_error().fault,
                   Fault::failed);
@@ -195,7 +195,7 @@ TEST(SqliteLogCrash, SurvivesEveryCallOfTheDiskFailingOnce) {
   }
 }
 
-TEST(SqliteLogCrash, TriesAgainWhenThereIsRoom) {
+TEST(SqliteLogCrash, RecoversFromFullDisk) {
   SqliteMedium first(1);
   ASSERT_TRUE(first.create(some_identity).ok());
   const std::uint64_t least = first.disk().bytes_used();
@@ -220,7 +220,7 @@ TEST(SqliteLogCrash, TriesAgainWhenThereIsRoom) {
     script.expect_nothing_lost();
     ASSERT_FALSE(HasFailure());
   }
-  EXPECT_GT(refusals, 3u) << "there was always room: the test is blind";
+  EXPECT_GT(refusals, 3u) << "the disk was rarely full";
 }
 
 }  // namespace

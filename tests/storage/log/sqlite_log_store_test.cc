@@ -21,7 +21,7 @@ using testing::FaultyDisk;
 
 INSTANTIATE_TEST_SUITE_P(Sqlite, LogContract,
                          ::testing::Values(LogForm{
-                             "OnAFaultyDisk",
+                             "FaultyDisk",
                              [](std::uint64_t seed) { return std::make_unique<SqliteMedium>(seed); }}),
                          name_of_form);
 
@@ -43,7 +43,7 @@ class SqliteLog : public ::testing::Test {
   [[nodiscard]] Entry next_entry(std::size_t bytes = 20) const {
     return entry(content_.last().index.value() + 1, 3, bytes);
   }
-  // Removes the file behind the closed store.
+  // Closes the store and removes one of its files.
   void lose_file(const char* name) {
     medium_.close();
     ASSERT_TRUE(disk().remove(name).ok());
@@ -62,7 +62,7 @@ class SqliteLog : public ::testing::Test {
     return error.fault;
   }
 
-  // Behind the back of the store, which is closed.
+  // Closes the store and runs SQL directly on its database.
   void run_sql(const std::string& sql) {
     medium_.close();
     auto connection = Connection::open(log_database_name, SQLITE_OPEN_READWRITE, medium_.place().vfs);
@@ -75,47 +75,47 @@ class SqliteLog : public ::testing::Test {
     auto file = disk().open(name, Disk::Open::existing);
     ASSERT_TRUE((*file)->write(at, bytes).ok());
   }
-  // Everything is in the database, and the write-ahead log as good as new.
+  // Checkpoints all frames and resets the WAL to its initial state.
   void copy_everything_to_the_database() {
     run_sql("PRAGMA wal_checkpoint");
     overwrite(log_wal_name, 0, std::string(small_geometry.wal_bytes, '\0'));
   }
-  // As a power loss may leave it.
+  // Returns the witness file, so that a test can restore a stale copy as a power loss might.
   [[nodiscard]] std::string witness() { return std::string(*disk().peek(log_witness_name)); }
 
   SqliteMedium medium_{5};
   LogModel content_;
 };
 
-TEST_F(SqliteLog, IsCreatedOnce) {
+TEST_F(SqliteLog, CreateFailsIfLogExists) {
   medium_.close();
   EXPECT_FALSE(SqliteLogStore::create(medium_.place(), some_identity).ok());
   ASSERT_TRUE(medium_.reopen_after_crash().ok());
   EXPECT_EQ(observe(medium_.store()).value(), content_);
 }
 
-TEST_F(SqliteLog, IsAbsentWhereNoneWasCreated) {
+TEST_F(SqliteLog, OpenReportsMissingLog) {
   FaultyDisk empty{Random(1)};
   const auto opened = SqliteLogStore::open({empty, "", medium_.place().vfs}, some_identity);
   ASSERT_FALSE(opened.ok());
   EXPECT_EQ(opened.error().fault, Fault::absent);
 }
 
-TEST_F(SqliteLog, OpensOnlyForWhomItBelongsTo) {
+TEST_F(SqliteLog, RejectsWrongIdentity) {
   EXPECT_EQ(fault_of_opening({CellId(8), NodeId(11)}), Fault::wrong_identity);
   EXPECT_EQ(fault_of_opening({CellId(7), NodeId(12)}), Fault::wrong_identity);
 }
 
-TEST_F(SqliteLog, IsUsedByOneAtATime) {
+TEST_F(SqliteLog, RejectsSecondOpen) {
   const auto second = SqliteLogStore::open(medium_.place(), some_identity);
   ASSERT_FALSE(second.ok());
   EXPECT_EQ(second.error().fault, Fault::failed);
   EXPECT_THAT(second.error().what, ::testing::HasSubstr("another vow"));
   append(1);
-  EXPECT_EQ(observe(medium_.store()).value(), content_) << "and the first is not disturbed";
+  EXPECT_EQ(observe(medium_.store()).value(), content_) << "the first store must be unaffected";
 }
 
-TEST_F(SqliteLog, MissesAFileThatIsGone) {
+TEST_F(SqliteLog, DetectsMissingFile) {
   append(3);
   for (const char* name : {log_database_name, log_wal_name, log_witness_name}) {
     FaultyDisk copy{Random(1)};
@@ -128,7 +128,7 @@ TEST_F(SqliteLog, MissesAFileThatIsGone) {
   }
 }
 
-TEST_F(SqliteLog, MissesTheEndOfAFile) {
+TEST_F(SqliteLog, DetectsTruncatedFile) {
   append(10, 100);
   for (const char* name : {log_database_name, log_wal_name, log_witness_name}) {
     FaultyDisk copy{Random(1)};
@@ -139,7 +139,7 @@ TEST_F(SqliteLog, MissesTheEndOfAFile) {
       if ((*file)->size().value() <= left) continue;
       ASSERT_TRUE((*file)->truncate(left).ok());
       const auto opened = SqliteLogStore::open(medium_.place(), some_identity);
-      // One sector of the witness is enough: the other is there in case a write of the first is cut short.
+      // One witness sector is enough. The other only protects against a torn write.
       if (name == std::string(log_witness_name) && left == 512) continue;
       ASSERT_FALSE(opened.ok()) << name << " of " << left << " bytes";
       EXPECT_EQ(opened.error().fault, Fault::damaged) << name << " of " << left << " bytes";
@@ -149,19 +149,19 @@ TEST_F(SqliteLog, MissesTheEndOfAFile) {
   }
 }
 
-// To SQLite this is a torn tail, and it opens cleanly without the last commit.
-TEST_F(SqliteLog, MissesALastCommitThatWasDamaged) {
+// SQLite treats this as a torn tail and opens without the last commit.
+TEST_F(SqliteLog, DetectsCorruptLastCommit) {
   append(4);
   medium_.close();
   auto wal = disk().open(log_wal_name, Disk::Open::existing);
   const WalScan scan = scan_wal(**wal, small_geometry.page_bytes).value();
   disk().flip_bit(log_wal_name, scan.end * 8 - 1);
   EXPECT_EQ(scan_wal(**wal, small_geometry.page_bytes).value().commits, scan.commits - 1)
-      << "the scan cannot know; the witness does";
+      << "only the witness can detect this";
   EXPECT_EQ(fault_of_opening(), Fault::damaged);
 }
 
-TEST_F(SqliteLog, MissesEarlierCommitsThatWereDamagedEvenWithAnOldWitness) {
+TEST_F(SqliteLog, DetectsCorruptEarlierCommitWithStaleWitness) {
   append(4);
   const std::string old = witness();
   append(3);
@@ -171,7 +171,7 @@ TEST_F(SqliteLog, MissesEarlierCommitsThatWereDamagedEvenWithAnOldWitness) {
   EXPECT_EQ(fault_of_opening(), Fault::damaged);
 }
 
-TEST_F(SqliteLog, MissesWhatADamagedHeaderHidesEvenWithAnOldWitness) {
+TEST_F(SqliteLog, DetectsCorruptWalHeaderWithStaleWitness) {
   copy_everything_to_the_database();
   ASSERT_TRUE(medium_.open().ok());
   const std::string old = witness();
@@ -182,14 +182,14 @@ TEST_F(SqliteLog, MissesWhatADamagedHeaderHidesEvenWithAnOldWitness) {
   EXPECT_EQ(fault_of_opening(), Fault::damaged);
 }
 
-TEST_F(SqliteLog, MissesARowThatIsGone) {
+TEST_F(SqliteLog, DetectsMissingRow) {
   append(5);
   run_sql("DELETE FROM runs WHERE last = 3");
   EXPECT_EQ(fault_of_opening(), Fault::damaged);
 }
 
-// The old row has the right index and checksum, but belongs to a history that was given up.
-TEST_F(SqliteLog, MissesARowThatAnOlderOneHasReplaced) {
+// The old row has a valid index and checksum but belongs to a truncated history.
+TEST_F(SqliteLog, DetectsStaleRow) {
   append(3);
   const std::vector<Entry> old = medium_.store().read(Index(3), 1).value();
   write({.truncate_from = Index(2)});
@@ -201,22 +201,22 @@ TEST_F(SqliteLog, MissesARowThatAnOlderOneHasReplaced) {
   EXPECT_EQ(fault_of_opening(), Fault::damaged);
 }
 
-TEST_F(SqliteLog, RefusesAHeaderThatIsNotItsOwn) {
+TEST_F(SqliteLog, RejectsModifiedDatabaseHeader) {
   append(2);
   copy_everything_to_the_database();
-  overwrite(log_database_name, 18, "\x01\x01");  // no longer in the mode that reads a write-ahead log
+  overwrite(log_database_name, 18, "\x01\x01");  // switches the database out of WAL mode
   EXPECT_EQ(fault_of_opening(), Fault::damaged);
 }
 
-// A free page that is free twice, or not known to be, would be handed out over live entries later on.
-TEST_F(SqliteLog, RefusesADatabaseWhosePagesAreNotAllAccountedFor) {
+// A corrupt freelist could later cause live entries to be overwritten.
+TEST_F(SqliteLog, RejectsCorruptFreelist) {
   append(2);
   copy_everything_to_the_database();
   overwrite(log_database_name, 36, std::string("\0\0\0\1", 4));  // the count of free pages
   EXPECT_EQ(fault_of_opening(), Fault::damaged);
 }
 
-TEST_F(SqliteLog, LeavesNothingOfATransactionThatFoundNoRoom) {
+TEST_F(SqliteLog, ClearsTornTailAfterFullDisk) {
   append(2);
   disk().set_full(true);
   const LogWrite large{.entries = {next_entry(40'000)}};
@@ -225,12 +225,12 @@ TEST_F(SqliteLog, LeavesNothingOfATransactionThatFoundNoRoom) {
   append(1);
   auto wal = disk().open(log_wal_name, Disk::Open::existing);
   EXPECT_FALSE(scan_wal(**wal, small_geometry.page_bytes)->has_torn_tail)
-      << "with the next torn tail it would look like damage";
+      << "a second torn tail would look like corruption";
 }
 
-// The sync failed, so the batch was refused; but the page cache has it. Once an opening has shown it, it must
-// last.
-TEST_F(SqliteLog, MakesDurableWhatAnOpeningHasFound) {
+// The sync failed, so the batch was not acknowledged, but it is in the page cache. Once recovery has exposed
+// the batch, it must be durable.
+TEST_F(SqliteLog, RecoveredStateIsDurable) {
   for (int attempt = 0; attempt < 20; ++attempt) {
     const LogWrite refused{.entries = {next_entry()}};
     medium_.fail_next(LogMedium::Call::sync);
@@ -243,10 +243,10 @@ TEST_F(SqliteLog, MakesDurableWhatAnOpeningHasFound) {
     ASSERT_EQ(observe(medium_.store()).value(), found) << "attempt " << attempt;
     content_ = found;
   }
-  EXPECT_GT(content_.entries.size(), 0u) << "the page cache never had it: the test is blind";
+  EXPECT_GT(content_.entries.size(), 0u) << "no batch was recovered from the page cache";
 }
 
-TEST_F(SqliteLog, KeepsItsFilesSmall) {
+TEST_F(SqliteLog, FileSizesStayBounded) {
   std::uint64_t bytes_at_half = 0;
   for (int i = 0; i < 6000; ++i) {
     LogWrite both{.entries = {next_entry(400)}};
@@ -255,18 +255,18 @@ TEST_F(SqliteLog, KeepsItsFilesSmall) {
     if (i == 3000) bytes_at_half = disk().bytes_used();
   }
   EXPECT_GT(medium_.sqlite_store().figures().checkpoints, 100u);
-  EXPECT_LE(disk().bytes_used(), bytes_at_half + (256u << 10)) << "garbage piles up";
+  EXPECT_LE(disk().bytes_used(), bytes_at_half + (256u << 10)) << "garbage accumulates";
   EXPECT_LE(disk().peek(log_wal_name)->size(), small_geometry.wal_bytes);
 }
 
-TEST_F(SqliteLog, ShrinksAWriteAheadLogThatALargeBatchHasGrown) {
+TEST_F(SqliteLog, ShrinksWalAfterLargeBatch) {
   append(1, 200'000);
   EXPECT_GT(disk().peek(log_wal_name)->size(), 200'000u);
   append(2);
   EXPECT_EQ(disk().peek(log_wal_name)->size(), small_geometry.wal_bytes);
 }
 
-TEST_F(SqliteLog, GoesOnWithoutACheckpointWhileTheDatabaseHasNoRoom) {
+TEST_F(SqliteLog, SkipsCheckpointWhileDiskIsFull) {
   disk().set_capacity(disk().bytes_used() + (8u << 10));
   LogWrite refused;
   for (;;) {
@@ -287,7 +287,7 @@ TEST_F(SqliteLog, GoesOnWithoutACheckpointWhileTheDatabaseHasNoRoom) {
   EXPECT_EQ(observe(medium_.store()).value(), content_);
 }
 
-// SQLite's own file system, with its own locks.
+// Uses SQLite's default VFS and its locks.
 class SqliteLogOnARealDisk : public ::testing::Test {
  protected:
   SqliteLogOnARealDisk() {
@@ -301,7 +301,7 @@ class SqliteLogOnARealDisk : public ::testing::Test {
   std::unique_ptr<PosixDisk> disk_;
 };
 
-TEST_F(SqliteLogOnARealDisk, EqualsItsModelThroughRandomHistories) {
+TEST_F(SqliteLogOnARealDisk, MatchesModelOnRandomHistories) {
   ASSERT_TRUE(SqliteLogStore::create(place(), some_identity, small_geometry).ok());
   auto store = SqliteLogStore::open(place(), some_identity);
   ASSERT_TRUE(store.ok()) << store.error().what;
@@ -320,7 +320,7 @@ TEST_F(SqliteLogOnARealDisk, EqualsItsModelThroughRandomHistories) {
   }
 }
 
-TEST_F(SqliteLogOnARealDisk, IsUsedByOneAtATime) {
+TEST_F(SqliteLogOnARealDisk, RejectsSecondOpen) {
   ASSERT_TRUE(SqliteLogStore::create(place(), some_identity).ok());
   const auto first = SqliteLogStore::open(place(), some_identity);
   ASSERT_TRUE(first.ok()) << first.error().what;
@@ -329,7 +329,7 @@ TEST_F(SqliteLogOnARealDisk, IsUsedByOneAtATime) {
   EXPECT_THAT(second.error().what, ::testing::HasSubstr("another vow"));
 }
 
-TEST(LogRecords, RefuseAVersionFromTheFuture) {
+TEST(LogRecords, RejectsNewerVersion) {
   std::string record = encode_state({});
   record[0] = 2;
   record.resize(record.size() - sizeof(std::uint64_t));
@@ -338,7 +338,7 @@ TEST(LogRecords, RefuseAVersionFromTheFuture) {
   EXPECT_EQ(decode_state(record + sum.view()).error().fault, Fault::wrong_version);
 }
 
-TEST(LogRecords, TakeAFlippedVersionForDamage) {
+TEST(LogRecords, ReportsFlippedVersionAsCorruption) {
   std::string record = encode_state({});
   record[0] ^= 2;
   EXPECT_EQ(decode_state(record).error().fault, Fault::damaged);

@@ -1,5 +1,5 @@
-// A SqliteLogStore on a FaultyDisk: small pages and a small write-ahead log, so that a short history goes
-// through many checkpoints.
+// A SqliteLogStore on a FaultyDisk. Pages and the WAL are small, so that short histories cause many
+// checkpoints.
 #pragma once
 
 #include <memory>
@@ -38,7 +38,7 @@ class SqliteMedium final : public LogMedium {
   [[nodiscard]] SqliteLogStore& sqlite_store() { return *store_; }
   void close() { store_.reset(); }
   [[nodiscard]] Result<void> open();
-  // Takes over another disk's files, whoever wrote them, and opens the store.
+  // Copies the files of another disk and opens the store.
   [[nodiscard]] Result<void> open_copy_of(const testing::FaultyDisk& other, Identity identity);
 
  private:

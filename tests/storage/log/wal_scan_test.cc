@@ -13,7 +13,7 @@ using testing::FaultyDisk;
 constexpr std::uint64_t header_bytes = 32;
 constexpr std::uint64_t frame_bytes = 24 + small_geometry.page_bytes;
 
-// A write-ahead log that SQLite wrote: a few commits, and perhaps frames of an older generation behind them.
+// A WAL written by SQLite, with a few commits and possibly frames of an older generation after them.
 class WalScanTest : public ::testing::Test {
  protected:
   explicit WalScanTest(const LogGeometry& geometry = small_geometry) : medium_(3, geometry) {}
@@ -28,7 +28,7 @@ class WalScanTest : public ::testing::Test {
       ASSERT_TRUE(medium_.store().write({&write, 1}).ok());
     }
   }
-  // Until the write-ahead log has been begun anew and holds one commit.
+  // Commits until the WAL has been restarted and contains one commit.
   void commit_past_a_checkpoint() {
     const std::uint64_t before = medium_.sqlite_store().figures().checkpoints;
     while (medium_.sqlite_store().figures().checkpoints == before) commit(1);
@@ -40,7 +40,7 @@ class WalScanTest : public ::testing::Test {
   void overwrite(std::uint64_t at, std::string_view bytes) { ASSERT_TRUE(wal()->write(at, bytes).ok()); }
 
   static std::uint64_t frame_at(std::uint64_t number) { return header_bytes + (number - 1) * frame_bytes; }
-  // The frames that end a transaction, up to the end of what is valid.
+  // Returns the numbers of the valid commit frames.
   std::vector<std::uint64_t> commit_frames() {
     std::vector<std::uint64_t> numbers;
     for (std::uint64_t number = 1; number <= scan()->frames; ++number)
@@ -52,7 +52,7 @@ class WalScanTest : public ::testing::Test {
   std::uint64_t last_ = 0;
 };
 
-// How many frames SQLite takes for valid in a copy of these files.
+// Returns the number of frames that SQLite recovers from a copy of these files.
 int frames_recovered_by_sqlite(const FaultyDisk& original) {
   FaultyDisk copy{Random(1)};
   copy.copy_from(original);
@@ -64,7 +64,7 @@ int frames_recovered_by_sqlite(const FaultyDisk& original) {
   return frames;
 }
 
-TEST_F(WalScanTest, FindsTheEndWhereSqliteFindsIt) {
+TEST_F(WalScanTest, FindsSameEndAsSqlite) {
   commit_past_a_checkpoint();
   commit(2);
   medium_.close();
@@ -81,29 +81,29 @@ TEST_F(WalScanTest, FindsTheEndWhereSqliteFindsIt) {
     torn += scanned->has_torn_tail || scanned->has_torn_header ? 1 : 0;
     ASSERT_EQ(frames_recovered_by_sqlite(medium_.disk()), static_cast<int>(scanned->frames)) << "flip " << i;
   }
-  EXPECT_GT(torn, 50u) << "hardly any flip made SQLite stop early: the test is blind";
+  EXPECT_GT(torn, 50u) << "too few flips made SQLite stop early";
 }
 
-TEST_F(WalScanTest, TakesAFileThatWasNeverWrittenForEmpty) {
+TEST_F(WalScanTest, UnwrittenFileIsEmpty) {
   overwrite(0, std::string(small_geometry.wal_bytes, '\0'));
   EXPECT_EQ(scan()->end, 0u);
   ASSERT_TRUE(wal()->truncate(0).ok());
   EXPECT_EQ(scan()->end, 0u);
 }
 
-TEST_F(WalScanTest, TakesAHeaderWithoutFramesForEmpty) {
+TEST_F(WalScanTest, HeaderWithoutFramesIsEmpty) {
   overwrite(header_bytes, std::string(small_geometry.wal_bytes - header_bytes, '\0'));
   EXPECT_EQ(scan()->frames, 0u);
   EXPECT_FALSE(scan()->has_torn_tail);
 }
 
-TEST_F(WalScanTest, PassesOverFramesOfAnOlderGeneration) {
+TEST_F(WalScanTest, IgnoresOlderGeneration) {
   commit_past_a_checkpoint();
   EXPECT_EQ(scan()->commits, 1u);
   EXPECT_FALSE(scan()->has_torn_tail);
 }
 
-TEST_F(WalScanTest, CallsOneCommitBeyondTheEndATornTail) {
+TEST_F(WalScanTest, OneCommitBeyondEndIsTornTail) {
   const auto commits = commit_frames();
   flip(frame_at(commits.back()) + 100);
   const auto scanned = scan();
@@ -112,22 +112,22 @@ TEST_F(WalScanTest, CallsOneCommitBeyondTheEndATornTail) {
   EXPECT_EQ(scanned->frames, commits[commits.size() - 2]);
 }
 
-TEST_F(WalScanTest, CallsTwoCommitsBeyondTheEndDamage) {
+TEST_F(WalScanTest, TwoCommitsBeyondEndAreCorruption) {
   const auto commits = commit_frames();
   flip(frame_at(commits[commits.size() - 2]) + 100);
   ASSERT_FALSE(scan().ok());
   EXPECT_EQ(scan().error().fault, Fault::damaged);
 }
 
-// Long enough for a frame whose header crosses a sector.
+// A WAL long enough to contain a frame header that crosses a sector boundary.
 class LongWalScanTest : public WalScanTest {
  protected:
   LongWalScanTest() : WalScanTest({.page_bytes = small_geometry.page_bytes, .wal_bytes = 64u << 10}) {}
 };
 
-// A power loss may keep one sector of a write and lose the next, so that a frame's header is half of an older
-// generation's commit and half of this one's salts.
-TEST_F(LongWalScanTest, DoesNotCountACommitThatTwoGenerationsMayHaveMadeTogether) {
+// A power loss may persist one sector of a write but not the next, so that a frame header combines an older
+// generation's commit mark with this generation's salts.
+TEST_F(LongWalScanTest, IgnoresCommitThatMayMixGenerations) {
   const auto crosses_a_sector = [](std::uint64_t number) {
     return (frame_at(number) + 4) / 512 != (frame_at(number) + 15) / 512;
   };
@@ -156,7 +156,7 @@ TEST_F(LongWalScanTest, DoesNotCountACommitThatTwoGenerationsMayHaveMadeTogether
   EXPECT_GT(within, 0);
 }
 
-TEST_F(WalScanTest, IsNotBlindedByAFlipInTheSalts) {
+TEST_F(WalScanTest, ToleratesBitFlipInSalts) {
   const auto commits = commit_frames();
   for (std::uint64_t byte = 8; byte < 16; ++byte) {
     flip(frame_at(commits[commits.size() - 2]) + byte);
@@ -165,24 +165,24 @@ TEST_F(WalScanTest, IsNotBlindedByAFlipInTheSalts) {
   }
 }
 
-TEST_F(WalScanTest, CallsFramesBehindAHeaderOfZerosDamage) {
+TEST_F(WalScanTest, FramesAfterZeroedHeaderAreCorruption) {
   overwrite(0, std::string(header_bytes, '\0'));
   ASSERT_FALSE(scan().ok());
   EXPECT_EQ(scan().error().fault, Fault::damaged);
 }
 
-TEST_F(WalScanTest, NamesThePagesThatATornHeaderPutsInDoubt) {
+TEST_F(WalScanTest, ListsPagesBehindTornHeader) {
   flip(20);
   const auto scanned = scan();
   ASSERT_TRUE(scanned.ok()) << scanned.error().what;
   EXPECT_TRUE(scanned->has_torn_header);
-  EXPECT_EQ(scanned->frames, 0u) << "as SQLite sees it";
-  // The roots of the two tables, each once, however many commits wrote them.
+  EXPECT_EQ(scanned->frames, 0u) << "SQLite treats the WAL as empty";
+  // The root pages of the two tables appear once each, however many commits wrote them.
   EXPECT_THAT(scanned->copied, ::testing::ElementsAre(::testing::Field(&WalPage::number, 2u),
                                                       ::testing::Field(&WalPage::number, 3u)));
 }
 
-TEST_F(WalScanTest, SettlingRemovesATornTailAndKeepsTheRest) {
+TEST_F(WalScanTest, RepairClearsOnlyTornTail) {
   const auto commits = commit_frames();
   flip(frame_at(commits.back()) + 100);
   const WalScan torn = scan().value();
@@ -192,7 +192,7 @@ TEST_F(WalScanTest, SettlingRemovesATornTailAndKeepsTheRest) {
   EXPECT_EQ(scan()->size, torn.size);
 }
 
-TEST_F(WalScanTest, SettlingEmptiesAFileWithATornHeader) {
+TEST_F(WalScanTest, RepairClearsFileWithTornHeader) {
   flip(20);
   ASSERT_TRUE(settle_wal(*wal(), scan().value()).ok());
   EXPECT_EQ(wal()->read(0, small_geometry.wal_bytes).value(), std::string(small_geometry.wal_bytes, '\0'));

@@ -1,5 +1,4 @@
-// The test of the crash tests: with each bug switched on that once was, or could be, in installing a
-// snapshot, they must see a promise broken.
+// Tests the crash tests themselves: they must detect each bug injected into snapshot installation.
 #include <gtest/gtest.h>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -20,19 +19,19 @@ std::optional<std::string> violation_in(const CrashScenario& scenario) {
   return std::nullopt;
 }
 
-TEST(SnapshotPlants, NoneIsFoundWhereNoneIs) {
+TEST(SnapshotInjectedBugs, NoViolationWithoutBug) {
   EXPECT_EQ(violation_in({.has_older = true, .receives = false}), std::nullopt);
 }
 
 class EverySnapshotPlant : public ::testing::TestWithParam<const char*> {};
 
-TEST_P(EverySnapshotPlant, IsFound) {
+TEST_P(EverySnapshotPlant, IsDetected) {
   const PlantedBug bug(GetParam());
   EXPECT_TRUE(violation_in({.has_older = true, .receives = false}));
   EXPECT_TRUE(violation_in({.has_older = true, .receives = true}));
 }
 
-INSTANTIATE_TEST_SUITE_P(Plants, EverySnapshotPlant,
+INSTANTIATE_TEST_SUITE_P(Bugs, EverySnapshotPlant,
                          ::testing::Values("snapshot_file_not_synced", "snapshot_name_not_synced",
                                            "snapshot_removes_older_first"),
                          [](const auto& bug) { return std::string(bug.param); });

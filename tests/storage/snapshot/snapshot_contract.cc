@@ -16,12 +16,12 @@ void SnapshotContract::reopen() {
   store_ = open_store(*disk_);
 }
 
-TEST_P(SnapshotContract, HasNoSnapshotAtFirst) {
+TEST_P(SnapshotContract, StartsEmpty) {
   EXPECT_EQ(must_have_latest(*store_), std::nullopt);
   EXPECT_EQ(store_->open(SnapshotId{}).error().fault, Fault::absent);
 }
 
-TEST_P(SnapshotContract, GivesBackWhatWasWrittenChunkByChunk) {
+TEST_P(SnapshotContract, RoundTripsChunks) {
   const SnapshotMeta meta = must_install(*store_, sample(10));
   EXPECT_EQ(meta.id.at, sample(10).at);
   EXPECT_EQ(meta.configuration, sample(10).configuration);
@@ -32,7 +32,7 @@ TEST_P(SnapshotContract, GivesBackWhatWasWrittenChunkByChunk) {
   EXPECT_EQ(read_back(*store_, meta.id).value(), sample(10));
 }
 
-TEST_P(SnapshotContract, StaysAtTheEndOnceReadThere) {
+TEST_P(SnapshotContract, ReaderStaysAtEnd) {
   const SampleSnapshot nothing{{Index(1), Term(1)}, "", {}};
   const SnapshotMeta meta = must_install(*store_, nothing);
   const auto reader = store_->open(meta.id).value();
@@ -40,14 +40,14 @@ TEST_P(SnapshotContract, StaysAtTheEndOnceReadThere) {
   for (int i = 0; i < 3; ++i) EXPECT_EQ(reader->next().value(), std::nullopt);
 }
 
-TEST_P(SnapshotContract, GivesEqualContentEqualIdsAndOtherContentOthers) {
+TEST_P(SnapshotContract, IdDependsOnlyOnContent) {
   EXPECT_EQ(peer_file(sample(10)).id, must_install(*store_, sample(10)).id);
   SampleSnapshot other = sample(10);
   other.configuration[0] ^= 1;
   EXPECT_NE(peer_file(other).id.digest, peer_file(sample(10)).id.digest);
 }
 
-TEST_P(SnapshotContract, ReplacesOlderOnes) {
+TEST_P(SnapshotContract, RemovesOlderSnapshots) {
   const SnapshotMeta older = must_install(*store_, sample(10));
   const SnapshotMeta newer = must_install(*store_, sample(20));
   EXPECT_EQ(must_have_latest(*store_), newer);
@@ -56,7 +56,7 @@ TEST_P(SnapshotContract, ReplacesOlderOnes) {
   EXPECT_THAT(disk_->list().value(), SizeIs(1));
 }
 
-TEST_P(SnapshotContract, KeepsTheBytesOfWhatPeersAreBeingSent) {
+TEST_P(SnapshotContract, RetainsSnapshotsInTransfer) {
   const std::string bytes = peer_file(sample(10)).bytes;
   const SnapshotId sent = must_install(*store_, sample(10)).id;
   store_->keep({std::nullopt});
@@ -65,16 +65,16 @@ TEST_P(SnapshotContract, KeepsTheBytesOfWhatPeersAreBeingSent) {
   const SnapshotMeta newest = must_install(*store_, sample(30));
   EXPECT_EQ(store_->read_raw(sent, 0, bytes.size()).value(), bytes);
   EXPECT_EQ(must_have_latest(*store_), newest);
-  EXPECT_EQ(store_->read_raw(between, 0, 1).error().fault, Fault::absent) << "nobody is sent it";
+  EXPECT_EQ(store_->read_raw(between, 0, 1).error().fault, Fault::absent) << "this snapshot is not in transfer";
   EXPECT_EQ(store_->open(sent).error().fault, Fault::absent);
 
   store_->keep({between});
   EXPECT_EQ(store_->read_raw(sent, 0, 1).error().fault, Fault::absent);
-  EXPECT_EQ(store_->read_raw(between, 0, 1).error().fault, Fault::absent) << "it was gone already";
+  EXPECT_EQ(store_->read_raw(between, 0, 1).error().fault, Fault::absent) << "this snapshot was already removed";
   EXPECT_THAT(disk_->list().value(), SizeIs(1));
 }
 
-TEST_P(SnapshotContract, KeepsNothingForPeersAcrossARestart) {
+TEST_P(SnapshotContract, RetentionEndsAtRestart) {
   const SnapshotId sent = must_install(*store_, sample(10)).id;
   store_->keep({sent});
   const SnapshotMeta newest = must_install(*store_, sample(20));
@@ -84,14 +84,14 @@ TEST_P(SnapshotContract, KeepsNothingForPeersAcrossARestart) {
   EXPECT_THAT(disk_->list().value(), SizeIs(1));
 }
 
-TEST_P(SnapshotContract, LetsAReaderFinishWhatWasReplaced) {
+TEST_P(SnapshotContract, ReaderSurvivesReplacement) {
   const SnapshotMeta older = must_install(*store_, sample(10));
   const auto reader = store_->open(older.id).value();
   must_install(*store_, sample(20));
   EXPECT_EQ(reader->next().value(), sample(10).chunks[0]);
 }
 
-TEST_P(SnapshotContract, LeavesNothingOfASnapshotThatWasNotFinished) {
+TEST_P(SnapshotContract, DiscardsUnfinishedSnapshot) {
   const SnapshotMeta kept = must_install(*store_, sample(10));
   {
     const auto writer = store_->begin(LogPosition{Index(20), Term(3)}, "").value();
@@ -102,14 +102,14 @@ TEST_P(SnapshotContract, LeavesNothingOfASnapshotThatWasNotFinished) {
   EXPECT_THAT(disk_->list().value(), SizeIs(1));
 }
 
-TEST_P(SnapshotContract, AnswersAnOutdatedWriterWithTheNewerSnapshot) {
+TEST_P(SnapshotContract, OutdatedWriterReturnsNewerSnapshot) {
   const auto writer = store_->begin(sample(10).at, "").value();
   const SnapshotMeta received = send(*store_, peer_file(sample(20)), 1000).value();
   EXPECT_EQ(writer->finish().value(), received);
   EXPECT_EQ(must_have_latest(*store_), received);
 }
 
-TEST_P(SnapshotContract, SendsAndReceivesInPiecesOfAnySize) {
+TEST_P(SnapshotContract, TransfersInChunksOfAnySize) {
   const PeerFile file = peer_file(sample(10));
   for (const std::size_t piece : {1u, 7u, 512u, 1000u, 100'000u}) {
     const auto disk = GetParam().make_disk();
@@ -122,7 +122,7 @@ TEST_P(SnapshotContract, SendsAndReceivesInPiecesOfAnySize) {
   }
 }
 
-TEST_P(SnapshotContract, ReadsRawBytesFromAnywhere) {
+TEST_P(SnapshotContract, ReadsRawBytesAtAnyOffset) {
   const SnapshotId id = must_install(*store_, sample(10)).id;
   const std::string bytes = peer_file(sample(10)).bytes;
   EXPECT_EQ(store_->read_raw(id, 100, 50).value(), bytes.substr(100, 50));
@@ -131,7 +131,7 @@ TEST_P(SnapshotContract, ReadsRawBytesFromAnywhere) {
   EXPECT_EQ(store_->read_raw(id, id.size + 1000, 50).value(), "");
 }
 
-TEST_P(SnapshotContract, IgnoresBytesAtAnotherOffsetAndSaysWhichItWants) {
+TEST_P(SnapshotContract, IgnoresUnexpectedOffset) {
   const PeerFile file = peer_file(sample(10));
   EXPECT_EQ(store_->receive(file.id, 300, file.bytes.substr(300, 100)).value().offset, 0u);
   EXPECT_EQ(store_->receive(file.id, 0, file.bytes.substr(0, 100)).value().offset, 100u);
@@ -141,19 +141,19 @@ TEST_P(SnapshotContract, IgnoresBytesAtAnotherOffsetAndSaysWhichItWants) {
   EXPECT_EQ(read_back(*store_, file.id).value(), sample(10));
 }
 
-TEST_P(SnapshotContract, GoesOnReceivingAfterARestart) {
+TEST_P(SnapshotContract, ResumesReceivingAfterRestart) {
   const PeerFile file = peer_file(sample(10));
   ASSERT_EQ(store_->receive(file.id, 0, file.bytes.substr(0, 1700)).value().offset, 1700u);
   reopen();
   EXPECT_EQ(must_have_latest(*store_), std::nullopt);
   const std::uint64_t offset = store_->receive(file.id, 0, "").value().offset;
-  EXPECT_GT(offset, 600u) << "the whole chunks must not be sent again";
+  EXPECT_GT(offset, 600u) << "intact chunks must not be sent again";
   EXPECT_LE(offset, 1700u);
   EXPECT_EQ(send(*store_, file, 100).value().id, file.id);
   EXPECT_EQ(read_back(*store_, file.id).value(), sample(10));
 }
 
-TEST_P(SnapshotContract, DropsOneFileForAnother) {
+TEST_P(SnapshotContract, NewTransferDiscardsPartialFile) {
   const PeerFile first = peer_file(sample(10));
   const PeerFile second = peer_file(sample(20));
   ASSERT_EQ(store_->receive(first.id, 0, first.bytes.substr(0, 1000)).value().offset, 1000u);
@@ -162,7 +162,7 @@ TEST_P(SnapshotContract, DropsOneFileForAnother) {
   EXPECT_EQ(store_->receive(first.id, 1000, "").value().offset, 0u);
 }
 
-TEST_P(SnapshotContract, DropsACompleteFileThatFailsItsChecks) {
+TEST_P(SnapshotContract, DiscardsCorruptReceivedFile) {
   const PeerFile file = peer_file(sample(10));
   PeerFile broken = file;
   broken.bytes[700] ^= 1;
@@ -173,7 +173,7 @@ TEST_P(SnapshotContract, DropsACompleteFileThatFailsItsChecks) {
   EXPECT_EQ(send(*store_, file, 1000).value().id, file.id);
 }
 
-TEST_P(SnapshotContract, DropsAFileThatIsNotTheOneAnnounced) {
+TEST_P(SnapshotContract, DiscardsFileThatDoesNotMatchId) {
   const PeerFile file = peer_file(sample(10));
   const std::string longer = file.bytes + "more";
   for (const SnapshotId& announced : {SnapshotId{file.id.at, file.id.size, file.id.digest + 1},
@@ -188,7 +188,7 @@ TEST_P(SnapshotContract, DropsAFileThatIsNotTheOneAnnounced) {
   EXPECT_EQ(must_have_latest(*store_), std::nullopt);
 }
 
-TEST_P(SnapshotContract, AnswersBytesOfAnOldSnapshotWithTheLatest) {
+TEST_P(SnapshotContract, ReceivingOldSnapshotReturnsLatest) {
   const SnapshotMeta latest = must_install(*store_, sample(20));
   for (const std::uint64_t index : {10u, 20u}) {
     const PeerFile file = peer_file(sample(index));

@@ -1,7 +1,6 @@
-// The contract of storage/snapshot/snapshot_store.h as tests, on every Disk:
+// Contract tests for storage/snapshot/snapshot_store.h, instantiated for each Disk:
 //
-//   INSTANTIATE_TEST_SUITE_P(Posix, SnapshotContract, ::testing::Values(SnapshotDiskForm{...}),
-//   name_of_disk);
+//   INSTANTIATE_TEST_SUITE_P(Posix, SnapshotContract, Values(SnapshotDiskFactory{...}), disk_name);
 #pragma once
 
 #include <functional>
@@ -26,7 +25,7 @@ inline std::string name_of_disk(const ::testing::TestParamInfo<SnapshotDiskForm>
 class SnapshotContract : public ::testing::TestWithParam<SnapshotDiskForm> {
  protected:
   SnapshotContract();
-  // As a new process would.
+  // Reopens the store, as after a restart.
   void reopen();
 
   std::unique_ptr<Disk> disk_;

@@ -14,7 +14,7 @@ using vow::testing::Trouble;
 
 constexpr std::size_t piece_bytes = 700;
 
-// One run: install the newer snapshot, be struck, look at what is left.
+// One run: installs the newer snapshot under a fault, then checks the recovered state.
 class Run {
  public:
   Run(const CrashScenario& scenario, std::uint64_t seed, CrashReport& report)
@@ -27,20 +27,20 @@ class Run {
 
   void install_newer() { acknowledged_ = try_install(); }
 
-  // Empty if every promise was kept.
+  // Returns the violated invariant, or an empty string.
   std::string broken_promise() {
     if (auto broken = come_back(); !broken.empty()) return broken;
     if (auto broken = check_latest(); !broken.empty()) return broken;
     if (auto broken = check_files(); !broken.empty()) return broken;
     const bool answered_newer = has_newer();
     ++(answered_newer ? report_.found_newer : report_.kept_older);
-    // What was answered once must stay, also if the power goes only now; a withdrawn one may return.
+    // A snapshot that latest() returned must survive a later power loss. An undone rename may reappear.
     if (seed_ % 8 >= 4)
       if (auto broken = lose_power_later(); !broken.empty()) return broken;
-    if (answered_newer && !has_newer()) return "after a power loss later what latest() had answered was gone";
+    if (answered_newer && !has_newer()) return "a later power loss lost the snapshot that latest() returned";
     note_resumption();
     acknowledged_ = try_install();
-    if (!acknowledged_) return "the same could not be done again";
+    if (!acknowledged_) return "the installation could not be repeated";
     return lose_power_later();
   }
 
@@ -50,7 +50,7 @@ class Run {
     return done.ok() && done->id == newer_.id;
   }
 
-  // After kill -9 or a power loss.
+  // Simulates kill -9 or a power loss and reopens the store.
   std::string come_back() {
     if (seed_ % 4 == 1) disk_.lose_power(FaultyDisk::PowerLoss::drop_all);
     if (seed_ % 4 >= 2) disk_.lose_power();
@@ -63,13 +63,13 @@ class Run {
     disk_.lose_power();
     auto broken = reopen();
     if (broken.empty()) broken = check_latest();
-    return broken.empty() ? broken : "after a power loss later: " + broken;
+    return broken.empty() ? broken : "after a later power loss: " + broken;
   }
 
   std::string reopen() {
     store_.reset();
     auto opened = FileSnapshotStore::open_on(disk_);
-    if (!opened.ok()) return "the store could not be opened: " + opened.error().what;
+    if (!opened.ok()) return "cannot open the store: " + opened.error().what;
     store_ = std::move(opened).value();
     return {};
   }
@@ -78,16 +78,16 @@ class Run {
     const auto latest = store_->latest();
     if (!latest.ok()) return "latest() failed: " + latest.error().what;
     if (!latest->has_value()) {
-      if (older_ || acknowledged_) return "the snapshot is gone";
+      if (older_ || acknowledged_) return "the snapshot was lost";
       return {};
     }
     const SnapshotId id = (*latest)->id;
     const bool is_newer = id == newer_.id;
-    if (!is_newer && !(older_ && id == older_->id)) return "an unknown snapshot";
-    if (!is_newer && acknowledged_) return "the older snapshot after the newer one was acknowledged";
+    if (!is_newer && !(older_ && id == older_->id)) return "latest() returned an unknown snapshot";
+    if (!is_newer && acknowledged_) return "latest() returned the older snapshot after the newer one was acknowledged";
     const auto content = read_back(*store_, id);
-    if (!content.ok()) return "it cannot be read: " + content.error().what;
-    if (*content != sample(is_newer ? 20 : 10)) return "it has other content";
+    if (!content.ok()) return "cannot read the snapshot: " + content.error().what;
+    if (*content != sample(is_newer ? 20 : 10)) return "the snapshot has the wrong content";
     return {};
   }
 
@@ -102,11 +102,11 @@ class Run {
     for (const std::string& name : disk_.names()) {
       const bool is_partial = snapshot_names::parse_partial(name).has_value();
       const bool is_installed = snapshot_names::parse_installed(name).has_value();
-      if (!is_partial && !is_installed) return "a stray file: " + name;
+      if (!is_partial && !is_installed) return "stray file: " + name;
       partials += is_partial ? 1 : 0;
       installed += is_installed ? 1 : 0;
     }
-    if (installed > 1 || partials > 1) return "more than one file of a kind";
+    if (installed > 1 || partials > 1) return "more than one installed or partial file";
     return {};
   }
 
@@ -126,7 +126,7 @@ class Run {
   bool acknowledged_ = false;
 };
 
-// Strikes later and later, until the work is done before the blow.
+// Injects the fault after more and more calls, until the installation completes before it triggers.
 template <class Plan, class Struck>
 void strike_everywhere(const CrashScenario& scenario, std::uint64_t outcomes, CrashReport& report,
                        std::string_view what, Plan plan, Struck struck) {
@@ -151,7 +151,7 @@ void strike_everywhere(const CrashScenario& scenario, std::uint64_t outcomes, Cr
 CrashReport crash_at_every_step(const CrashScenario& scenario, std::uint64_t outcomes) {
   CrashReport report;
   strike_everywhere(
-      scenario, outcomes, report, "death",
+      scenario, outcomes, report, "crash",
       [](FaultyDisk& disk, std::uint64_t spare) { disk.halt_after(spare); },
       [](const FaultyDisk& disk) { return disk.halted(); });
   return report;
@@ -161,7 +161,7 @@ CrashReport fail_at_every_call(const CrashScenario& scenario, std::uint64_t outc
   CrashReport report;
   for (std::size_t trouble = 0; trouble < vow::testing::trouble_count; ++trouble)
     strike_everywhere(
-        scenario, outcomes, report, fmt::format("trouble {}", trouble),
+        scenario, outcomes, report, fmt::format("fault {}", trouble),
         [&](FaultyDisk& disk, std::uint64_t spare) { disk.inject(static_cast<Trouble>(trouble), spare); },
         [](const FaultyDisk& disk) { return disk.counters().faults > 0; });
   return report;

@@ -1,5 +1,5 @@
-// What must hold of a snapshot store whatever happens to it, asked at every step of installing a snapshot:
-// the process dies there, or the disk fails there, and then perhaps the power goes.
+// Checks the snapshot store's invariants after a crash or a disk error at every step of an installation,
+// optionally followed by a power loss.
 #pragma once
 
 #include <cstdint>
@@ -12,24 +12,24 @@
 namespace vow::storage {
 
 struct CrashScenario {
-  bool has_older = true;  // a snapshot is installed already
-  bool receives = false;  // the new one comes from a peer, or else from the local state machine
+  bool has_older = true;  // whether a snapshot is already installed
+  bool receives = false;  // whether the new snapshot comes from a peer instead of the local state machine
 };
 
 struct CrashReport {
   std::uint64_t runs = 0;
   std::uint64_t kept_older = 0;
   std::uint64_t found_newer = 0;
-  std::uint64_t resumed = 0;  // went on with a partial file instead of beginning again
-  // The first promise that was broken, and how to see it again.
+  std::uint64_t resumed = 0;  // runs that resumed a partial file
+  // The first violated invariant and the parameters that reproduce it.
   std::optional<std::string> violation;
 };
 
-// At every step that there is, with this many outcomes each: after it, latest() is the older snapshot or the
-// newer one, whole; the newer one if it was acknowledged; it is still there after another power loss; no
-// stray file is left; and the same can be done again, successfully.
+// Crashes at every step, with `outcomes` random outcomes each, and checks that latest() is the intact older
+// or newer snapshot; that it is the newer one if that was acknowledged; that it survives another power loss;
+// that no stray file remains; and that the installation can be repeated.
 [[nodiscard]] CrashReport crash_at_every_step(const CrashScenario& scenario, std::uint64_t outcomes);
-// The same with each kind of error at every call that there is, instead of death.
+// Performs the same checks with each kind of error injected into every disk call.
 [[nodiscard]] CrashReport fail_at_every_call(const CrashScenario& scenario, std::uint64_t outcomes);
 
 }  // namespace vow::storage

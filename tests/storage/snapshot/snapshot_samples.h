@@ -1,4 +1,4 @@
-// Small snapshots for the tests, and short ways to make and read them.
+// Small sample snapshots and helpers to write and read them.
 #pragma once
 
 #include <memory>
@@ -17,10 +17,10 @@ struct SampleSnapshot {
   bool operator==(const SampleSnapshot&) const = default;
 };
 
-// Different bytes for different positions; the chunks are longer than a sector, and one of them is empty.
+// Returns a snapshot whose content depends on the index, with an empty chunk and chunks larger than a sector.
 [[nodiscard]] SampleSnapshot sample(std::uint64_t index, std::uint64_t term = 3);
 
-// Those that fail a check if the store does not do as it is told.
+// These helpers fail a check if the store returns an error.
 [[nodiscard]] std::unique_ptr<FileSnapshotStore> open_store(Disk& disk);
 SnapshotMeta must_install(SnapshotStore& store, const SampleSnapshot& snapshot);
 [[nodiscard]] std::optional<SnapshotMeta> must_have_latest(SnapshotStore& store);
@@ -28,13 +28,13 @@ SnapshotMeta must_install(SnapshotStore& store, const SampleSnapshot& snapshot);
 [[nodiscard]] Result<SnapshotMeta> install(SnapshotStore& store, const SampleSnapshot& snapshot);
 [[nodiscard]] Result<SampleSnapshot> read_back(SnapshotStore& store, const SnapshotId& id);
 
-// The file of this snapshot as a peer would send it.
+// A snapshot file as a peer would send it.
 struct PeerFile {
   SnapshotId id;
   std::string bytes;
 };
 [[nodiscard]] PeerFile peer_file(const SampleSnapshot& snapshot);
-// Sends the file in pieces, from wherever the receiver wants it, until it is installed.
+// Sends the file in chunks, from the offsets that the receiver requests, until it is installed.
 [[nodiscard]] Result<SnapshotMeta> send(SnapshotStore& receiver, const PeerFile& file,
                                         std::size_t piece_bytes);
 

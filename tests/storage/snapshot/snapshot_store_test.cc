@@ -1,4 +1,4 @@
-// What snapshots must survive: crashes, failing disks, full disks.
+// Tests the snapshot store under crashes, disk errors and full disks.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -20,7 +20,7 @@ using vow::testing::FaultyDisk;
 using vow::testing::TemporaryDirectory;
 using vow::testing::Trouble;
 
-// A PosixDisk and the directory that goes away with it.
+// A PosixDisk that owns its temporary directory.
 class TemporaryDisk final : public Disk {
  public:
   Result<std::unique_ptr<File>> open(const std::string& name, Open how) override {
@@ -46,12 +46,12 @@ INSTANTIATE_TEST_SUITE_P(
                       SnapshotDiskForm{"Faulty", [] { return std::make_unique<FaultyDisk>(Random(1)); }}),
     name_of_disk);
 
-// Of each crash: kill -9, the loss of all that was not synced, and losses by chance.
+// Outcomes per crash point: kill -9, loss of all unsynced data, and random partial losses.
 constexpr std::uint64_t outcomes = 100;
 
 class SnapshotCrashes : public ::testing::TestWithParam<CrashScenario> {};
 
-TEST_P(SnapshotCrashes, LeaveTheOlderOrTheNewerWhereverTheProcessDies) {
+TEST_P(SnapshotCrashes, InstallIsAtomicAtEveryCrashPoint) {
   const CrashReport report = crash_at_every_step(GetParam(), outcomes);
   EXPECT_EQ(report.violation, std::nullopt);
   EXPECT_GT(report.runs, outcomes * 8);
@@ -60,7 +60,7 @@ TEST_P(SnapshotCrashes, LeaveTheOlderOrTheNewerWhereverTheProcessDies) {
   EXPECT_EQ(report.resumed > 0, GetParam().receives);
 }
 
-TEST_P(SnapshotCrashes, LeaveTheOlderOrTheNewerWhereverTheDiskFails) {
+TEST_P(SnapshotCrashes, InstallIsAtomicAtEveryDiskError) {
   const CrashReport report = fail_at_every_call(GetParam(), outcomes);
   EXPECT_EQ(report.violation, std::nullopt);
   EXPECT_GT(report.runs, outcomes * 15);
@@ -73,7 +73,7 @@ INSTANTIATE_TEST_SUITE_P(Scenarios, SnapshotCrashes,
                                            CrashScenario{false, true}, CrashScenario{true, true}),
                          [](const auto& scenario) {
                            return std::string(scenario.param.receives ? "Received" : "Written") +
-                                  (scenario.param.has_older ? "OverAnOlderOne" : "First");
+                                  (scenario.param.has_older ? "OverOlder" : "First");
                          });
 
 class FileSnapshots : public ::testing::Test {
@@ -82,7 +82,7 @@ class FileSnapshots : public ::testing::Test {
   std::unique_ptr<FileSnapshotStore> store_ = open_store(disk_);
 };
 
-TEST_F(FileSnapshots, RefuseWhatFindsNoRoomAndLeaveNothingOfIt) {
+TEST_F(FileSnapshots, FullDiskLeavesNoTemporaryFile) {
   const SnapshotMeta kept = must_install(*store_, sample(10));
   const std::uint64_t used = disk_.bytes_used();
   for (std::uint64_t room = 0; room <= kept.id.size; room += 100) {
@@ -91,13 +91,13 @@ TEST_F(FileSnapshots, RefuseWhatFindsNoRoomAndLeaveNothingOfIt) {
     ASSERT_FALSE(refused.ok()) << "in " << room << " bytes";
     ASSERT_EQ(refused.error().fault, Fault::no_space);
     ASSERT_EQ(must_have_latest(*store_), kept);
-    ASSERT_EQ(disk_.bytes_used(), used) << "a torso is left";
+    ASSERT_EQ(disk_.bytes_used(), used) << "a temporary file remains";
   }
   disk_.heal();
   EXPECT_EQ(must_install(*store_, sample(20)).id.at, sample(20).at);
 }
 
-TEST_F(FileSnapshots, GoOnReceivingWhereTheyWereWhenThereIsRoomAgain) {
+TEST_F(FileSnapshots, ResumesReceivingAfterFullDisk) {
   const PeerFile file = peer_file(sample(10));
   ASSERT_EQ(store_->receive(file.id, 0, file.bytes.substr(0, 1000)).value().offset, 1000u);
   disk_.set_capacity(1100);
@@ -108,7 +108,7 @@ TEST_F(FileSnapshots, GoOnReceivingWhereTheyWereWhenThereIsRoomAgain) {
   EXPECT_EQ(read_back(*store_, file.id).value(), sample(10));
 }
 
-TEST_F(FileSnapshots, RemoveStrayFilesWhenOpenedAndNoOthers) {
+TEST_F(FileSnapshots, OpenRemovesOnlyStrayFiles) {
   const SnapshotId older = must_install(*store_, sample(10)).id;
   const std::string older_bytes(*disk_.peek(snapshot_names::installed(older)));
   const SnapshotId newer = must_install(*store_, sample(20)).id;
@@ -123,13 +123,13 @@ TEST_F(FileSnapshots, RemoveStrayFilesWhenOpenedAndNoOthers) {
   EXPECT_EQ(must_have_latest(*store_)->id, newer);
 }
 
-TEST_F(FileSnapshots, WriteOneAtATime) {
+TEST_F(FileSnapshots, AllowsOneWriterAtATime) {
   make_checks_throw();
   const auto writer = store_->begin(sample(10).at, "").value();
   EXPECT_THROW((void)store_->begin(sample(20).at, ""), CheckFailed);
 }
 
-TEST(SnapshotNames, AreReadOnlyAsTheyAreWritten) {
+TEST(SnapshotNames, ParsesOnlyCanonicalNames) {
   const SnapshotId id{{Index(1), Term(2)}, 3, ~0ull};
   EXPECT_EQ(snapshot_names::installed(id),
             "snapshot-0000000000000001-0000000000000002-0000000000000003-ffffffffffffffff");
