@@ -7,4 +7,4 @@ add_executable(vow_explore main.cc)
 target_link_libraries(vow_explore PRIVATE vow_explorer_injected)
 
 vow_test(explore OPTIMIZED SOURCES invariants_test.cc memory_test.cc explore_test.cc DEPENDS explorer_injected)
-vow_test(explore_plants SOURCES injected_bugs_test.cc DEPENDS explorer_injected)
+vow_test(explore_injected_bugs SOURCES injected_bugs_test.cc DEPENDS explorer_injected)

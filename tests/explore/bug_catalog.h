@@ -1,5 +1,5 @@
-// The planted mistakes (coordinator/common/base/bug_injection.h) that the exploration must find: those in coordinator/state/txn,
-// one in how a leader begins, and those of the model participants.
+// The injected bugs (coordinator/common/base/bug_injection.h) that the exploration must detect: those in
+// coordinator/state/txn, one in leader startup, and those of the model participants.
 #pragma once
 
 #include <span>
@@ -11,7 +11,7 @@ struct Plant {
   const char* words;
 };
 
-// By name.
+// Returns the bugs, sorted by name.
 [[nodiscard]] std::span<const Plant> plants();
 
 }  // namespace vow::explore

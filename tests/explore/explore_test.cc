@@ -1,4 +1,5 @@
-// The small scopes, to their end: no law is broken, and the exploration is not blind.
+// Explores the quick scopes completely, and checks that the invariants hold and that coverage has not
+// dropped.
 #include <set>
 #include <string>
 
@@ -17,7 +18,7 @@ std::string story(const Explored& explored) {
   return story + explored.finding->law;
 }
 
-// Run once for all tests.
+// Returns the results, which are computed once for all tests.
 const std::vector<Explored>& quick_explorations() {
   static const std::vector<Explored> all = [] {
     make_checks_throw();
@@ -28,14 +29,14 @@ const std::vector<Explored>& quick_explorations() {
   return all;
 }
 
-TEST(TheSmallScopes, BreakNoLaw) {
+TEST(QuickScopes, SatisfyInvariants) {
   for (const Explored& explored : quick_explorations()) {
     EXPECT_FALSE(explored.finding) << explored.scope << "\n" << story(explored);
     EXPECT_TRUE(explored.complete) << explored.scope;
   }
 }
 
-TEST(TheSmallScopes, ComeToAsManyWorldsAsEver) {
+TEST(QuickScopes, ReachExpectedNumberOfStates) {
   std::uint64_t states = 0;
   for (const Explored& explored : quick_explorations()) {
     EXPECT_GT(explored.states, 1'000u) << explored.scope;
@@ -45,8 +46,8 @@ TEST(TheSmallScopes, ComeToAsManyWorldsAsEver) {
   EXPECT_GT(states, 100'000u);
 }
 
-TEST(TheSmallScopes, ShowEveryKindOfStep) {
-  // These happen only with a planted mistake, or change nothing without one.
+TEST(QuickScopes, CoverEveryStepKind) {
+  // These steps occur, or change the state, only with an injected bug.
   const std::set<StepKind> idle = {StepKind::acts_on_nothing, StepKind::makes_durable,
                                    StepKind::other_cell_question, StepKind::own_entry};
   for (std::size_t i = 0; i < step_kinds; ++i) {
@@ -57,7 +58,7 @@ TEST(TheSmallScopes, ShowEveryKindOfStep) {
   }
 }
 
-TEST(TheSmallScopes, HearEveryVerdictThatALeaderMayGive) {
+TEST(QuickScopes, CoverEveryVerdict) {
   using txn::Verdict;
   for (const Verdict verdict :
        {Verdict::committed, Verdict::rolled_back, Verdict::nothing_to_commit, Verdict::forgotten,
@@ -69,7 +70,7 @@ TEST(TheSmallScopes, HearEveryVerdictThatALeaderMayGive) {
   }
 }
 
-TEST(AnExplorationThatIsCutShort, DoesNotCallItselfComplete) {
+TEST(Search, IsIncompleteAtStateLimit) {
   SearchOptions options;
   options.states_max = 500;
   EXPECT_FALSE(explore(quick_scopes().front(), options).complete);

@@ -1,4 +1,4 @@
-// Liveness: from any world, once nothing fails any more, everything ends by itself.
+// Liveness: from every state, the transaction finishes by itself once faults stop.
 #include <fmt/format.h>
 
 #include "tests/explore/invariants.h"
@@ -7,7 +7,7 @@
 namespace vow::explore {
 namespace {
 
-// More than any world needs: vote, decide, commit, confirm, finish, forget.
+// Enough for any state: vote, decide, commit, confirm, finish, compact.
 constexpr int rounds = 6;
 
 bool is_forgotten(const World& world) {
@@ -31,7 +31,7 @@ void Model::heal(World world, bool fail_over) {
     if (world.leader(term).elected == 1) world = take(world, {StepKind::takes_up, term, 0});
     for (int round = 0; round < rounds; ++round) heal_once(world, term);
   } catch (const Broken&) {
-    return;  // these are steps like any other: the search breaks the same law with a way that shows them
+    return;  // the search takes the same steps and reports the violation with its trace
   }
   check_end(world, term);
 }
@@ -40,14 +40,15 @@ void Model::check_end(const World& world, std::uint8_t term) const {
   const Set named = decided(world, scope_.term).value_or(0);
   for (std::uint8_t one = 0; one < preparations; ++one) {
     if (world.holds[one] != Holds::prepared && world.holds[one] != Holds::working) continue;
-    // What asks so late that only a bit is left waits for an operator (docs/protocol.md, "Forgetting").
+    // An unlisted preparation that first queries after compaction waits for an operator (see
+    // docs/protocol.md).
     if (is_forgotten(world) && !has(named, one)) continue;
-    throw Broken(fmt::format("{} stays prepared for ever", name_of(one)));
+    throw Broken(fmt::format("{} stays prepared forever", name_of(one)));
   }
   const std::uint16_t last = world.leader(term).memory;
   if (!memory(term).is_idle(last))
     throw Broken(
-        fmt::format("the leader of term {} never comes to an end: {}", term, memory(term).words(last)));
+        fmt::format("the leader of term {} never becomes idle: {}", term, memory(term).words(last)));
 }
 
 void Model::heal_once(World& world, std::uint8_t term) {
@@ -65,7 +66,7 @@ void Model::heal_once(World& world, std::uint8_t term) {
     if (helps && step.term == term) world = take(world, step);
   }
   while (world.leader(term).applied < world.log_size) world = take(world, {StepKind::apply, term, 0});
-  // Participants ask, obey and confirm.
+  // Participants query their outcome, execute commands and confirm.
   for (std::uint8_t one = 0; one < preparations; ++one) {
     if (world.holds[one] == Holds::prepared) world = take(world, {StepKind::question, term, one});
   }

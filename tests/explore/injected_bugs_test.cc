@@ -1,5 +1,4 @@
-// The test of the tests: with each planted mistake switched on, some law is broken, and its shortest way is
-// told.
+// Checks that each injected bug violates an invariant, and prints a shortest counterexample.
 #include <filesystem>
 #include <fstream>
 #include <ostream>
@@ -22,13 +21,13 @@ void PrintTo(const Plant& plant, std::ostream* out) { *out << plant.name; }
 
 namespace {
 
-class Planted : public ::testing::TestWithParam<Plant> {
+class InjectedBugTest : public ::testing::TestWithParam<Plant> {
  protected:
-  Planted() { make_checks_throw(); }
-  ~Planted() override { bugs::active = nullptr; }
+  InjectedBugTest() { make_checks_throw(); }
+  ~InjectedBugTest() override { bugs::active = nullptr; }
 };
 
-TEST_P(Planted, IsFoundByAShortestWay) {
+TEST_P(InjectedBugTest, IsDetected) {
   bugs::active = GetParam().name;
   for (const Scope& scope : quick_scopes()) {
     const Explored explored = explore(scope, {});
@@ -39,18 +38,18 @@ TEST_P(Planted, IsFoundByAShortestWay) {
     EXPECT_FALSE(explored.finding->steps.empty());
     return;
   }
-  ADD_FAILURE() << "not in any of the small scopes: " << GetParam().words;
+  ADD_FAILURE() << "not detected in any quick scope: " << GetParam().words;
 }
 
-INSTANTIATE_TEST_SUITE_P(Plants, Planted, ::testing::ValuesIn(plants().begin(), plants().end()),
+INSTANTIATE_TEST_SUITE_P(Catalog, InjectedBugTest, ::testing::ValuesIn(plants().begin(), plants().end()),
                          [](const auto& each) { return std::string(each.param.name); });
 
-TEST(PlantedNone, WithoutAMistakeSwitchedOnNothingIsFound) {
+TEST(InjectedBugs, NoViolationWhenDisabled) {
   make_checks_throw();
   for (const Scope& scope : quick_scopes()) EXPECT_FALSE(explore(scope, {}).finding) << scope.name;
 }
 
-// Runs at the root of the repository.
+// Returns the names of the bugs in the directory's sources. The path is relative to the repository root.
 std::set<std::string> planted_in(const std::string& folder) {
   const std::regex planted("VOW_INJECTED_BUG\\((\\w+)\\)");
   std::set<std::string> names;
@@ -65,13 +64,13 @@ std::set<std::string> planted_in(const std::string& folder) {
   return names;
 }
 
-TEST(ThePlants, AreThoseOfTheTransactionsAndOfThisModelAndNoOther) {
+TEST(InjectedBugs, CatalogMatchesSources) {
   std::set<std::string> in_code = planted_in("coordinator/state/txn");
   in_code.merge(planted_in("tests/explore"));
   std::set<std::string> in_table;
   for (const Plant& plant : plants()) in_table.insert(plant.name);
   EXPECT_THAT(in_table, ::testing::ContainerEq(in_code));
-  EXPECT_EQ(plants().size(), in_table.size()) << "a name is there twice";
+  EXPECT_EQ(plants().size(), in_table.size()) << "duplicate name";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// All that can happen to one leader, as far as the one transaction is concerned.
+// The inputs of one leader that affect the explored transaction.
 #pragma once
 
 #include <cstdint>
@@ -7,7 +7,7 @@
 
 namespace vow::explore {
 
-// A set of preparations, one bit each. Bit 4 is `b` without a nonce: a shared branch that has not voted.
+// A bit set of preparations. Bit 4 is `b` without a nonce: a shared branch that has not voted.
 using Set = std::uint8_t;
 inline constexpr std::uint8_t shared_branch = 4;
 inline constexpr Set all_of_b = 0b01100;
@@ -15,38 +15,38 @@ inline constexpr Set all_of_b = 0b01100;
 [[nodiscard]] constexpr bool has(Set set, std::uint8_t preparation) { return (set >> preparation & 1) != 0; }
 
 enum class InputKind : std::uint8_t {
-  // of a preparation
+  // Requests about one preparation.
   vote_prepared,
   vote_read_only,
   vote_refused,
   enlist,
-  ask,    // its outcome, as one that holds prepared state
-  watch,  // its outcome, as anyone
+  ask,    // outcome query by a participant that holds prepared state
+  watch,  // outcome query by a watcher
   confirm_commit,
-  confirm_rollback,  // also of the shared branch
-  // of the transaction
-  commit,  // naming a set
+  confirm_rollback,  // also valid for shared_branch
+  // Requests about the transaction.
+  commit,  // lists a set
   rollback,
   ask_all,
   watch_all,
-  // time
+  // Time.
   deadline_passes,
   tick,
-  other_is_marked,  // other transactions take the only places, for a mark and for an open one
+  other_is_marked,  // other transactions take the only tombstone slot and the only open slot
   other_ends,
-  // the log
-  apply_decide,           // a set
+  // The log.
+  apply_decide,           // carries a set
   apply_leftover_decide,  // the same, in an entry of a later term
   apply_finish,
-  apply_advance,  // beyond the grace
-  apply_horizon,  // beyond the deadline
-  lead,           // from here on it answers
-  take_up,        // decisions of earlier terms
+  apply_advance,  // past the grace period
+  apply_horizon,  // past the deadline
+  lead,           // starts serving requests
+  take_up,        // resumes the decisions of earlier terms
 };
 
 struct Input {
   InputKind kind;
-  std::uint8_t what = 0;  // the preparation or the set
+  std::uint8_t what = 0;  // a preparation or a set
 };
 
 inline constexpr std::uint8_t inputs_per_kind = 32;

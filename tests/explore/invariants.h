@@ -1,4 +1,4 @@
-// What must hold in every world, whatever happened.
+// The safety invariants, which are checked in every state.
 #pragma once
 
 #include <optional>
@@ -13,15 +13,14 @@ class Broken : public std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-// The preparations that the log commits, if it has a decision that counts.
+// Returns the preparations that the log commits, or nullopt if it holds no valid decision.
 [[nodiscard]] std::optional<Set> decided(const World& world, std::uint8_t xid_term);
 
-// Throws if one does not hold:
-//   atomicity      a branch is committed only if the decision names its preparation, and rolled back only if
-//                  it does not
-//   truth          nobody was told an end that the log contradicts, before or after
-//   exactness      a decision holds exactly what the initiator named and its participants durably prepared
-//   completeness   a decision is finished only once all that it names have committed
+// Throws InvariantViolation unless all of these hold:
+//    atomicity      a branch commits only if the decision lists its preparation, and rolls back only if not
+//    consistency    the log never contradicts a reported outcome
+//    exactness      a decision holds exactly the preparations that the initiator listed, all of them durable
+//    completeness   a decision is finished only after all of its branches have committed
 void check_laws(const World& world, std::uint8_t xid_term);
 
 }  // namespace vow::explore

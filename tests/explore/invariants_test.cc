@@ -10,7 +10,7 @@ constexpr std::uint8_t a1 = 0;
 constexpr std::uint8_t a2 = 1;
 constexpr std::uint8_t b1 = 2;
 
-// The log commits a:1 and b:1, as the initiator asked.
+// Returns a state in which the log commits a:1 and b:1, as the initiator requested.
 World decided_world() {
   World world;
   world.holds[a1] = world.holds[b1] = Holds::prepared;
@@ -34,7 +34,7 @@ World with(World world, Change change) {
   return world;
 }
 
-TEST(TheLaws, AreKeptByWhatIsDecidedToldAndDoneAlike) {
+TEST(Invariants, HoldInConsistentStates) {
   expect_kept(World());
   expect_kept(undecided_world());
   expect_kept(with(decided_world(), [](World& w) {
@@ -52,14 +52,14 @@ TEST(TheLaws, AreKeptByWhatIsDecidedToldAndDoneAlike) {
   }));
 }
 
-TEST(TheLaws, OfAtomicity) {
+TEST(Invariants, DetectAtomicityViolations) {
   expect_broken(with(undecided_world(), [](World& w) { w.holds[a1] = Holds::committed; }));
   expect_broken(with(decided_world(), [](World& w) { w.holds[a2] = Holds::committed; }));
   expect_broken(with(decided_world(), [](World& w) { w.holds[b1] = Holds::rolled_back; }));
   expect_broken(with(decided_world(), [](World& w) { w.holds[b1] = Holds::gone; }));
 }
 
-TEST(TheLaws, OfTruth) {
+TEST(Invariants, DetectContradictedOutcomes) {
   expect_broken(with(undecided_world(), [](World& w) { w.said = said_committed; }));
   expect_broken(with(undecided_world(), [](World& w) { w.told_commit = set_of(a1); }));
   expect_broken(with(decided_world(), [](World& w) { w.said = said_rolled_back; }));
@@ -68,7 +68,7 @@ TEST(TheLaws, OfTruth) {
   expect_broken(with(decided_world(), [](World& w) { w.told_rollback = set_of(b1); }));
 }
 
-TEST(TheLaws, OfExactness) {
+TEST(Invariants, DetectInexactDecisions) {
   expect_broken(with(decided_world(), [](World& w) { w.has_named = 0; }));
   expect_broken(with(decided_world(), [](World& w) { w.named = set_of(a1); }));
   expect_broken(with(decided_world(), [](World& w) { w.named = w.named | set_of(a2); }));
@@ -78,14 +78,14 @@ TEST(TheLaws, OfExactness) {
   expect_broken(with(decided_world(), [](World& w) { w.holds[a1] = Holds::refused; }));
 }
 
-TEST(TheLaws, OfCompleteness) {
+TEST(Invariants, DetectPrematureFinish) {
   expect_broken(with(decided_world(), [](World& w) {
     w.holds[a1] = Holds::committed;
     w.log[w.log_size++] = {EntryKind::finish, term, 0};
   }));
 }
 
-TEST(ADecision, CountsOnlyInAnEntryOfItsOwnTerm) {
+TEST(Invariants, IgnoreDecisionFromAnotherTerm) {
   World world = decided_world();
   EXPECT_EQ(decided(world, term), world.named);
   EXPECT_EQ(decided(world, term + 1), std::nullopt);

@@ -1,4 +1,4 @@
-// The replicated log, by what Raft guarantees of it.
+// The replicated log, modelled by the guarantees of Raft.
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "tests/explore/invariants.h"
@@ -56,7 +56,7 @@ void Model::apply_next(World& world, std::uint8_t term) {
   if (entry.kind != EntryKind::own) (void)feed(world, term, applying(entry));
 }
 
-// It has applied all that was committed before, and an entry of its own.
+// A new leader has applied all earlier committed entries and one entry of its own term.
 void Model::elect(World& world, std::uint8_t term) {
   Leading& leader = world.leader(term);
   const bool too_early = VOW_INJECTED_BUG(answers_before_own_entry);

@@ -1,5 +1,5 @@
-// vow_explore: all schedules of a small world (docs/exploration.md). The last line it prints is one JSON
-// object.
+// vow_explore: a model checker for the transaction code (docs/exploration.md). The last line of output is a
+// JSON object.
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
@@ -23,13 +23,12 @@ namespace {
 
 constexpr const char* usage =
     "vow_explore [--quick] [--jobs N] [--inject BUG] [--list-bugs] [--json FILE]\n"
-    "Takes the transactions' code through all schedules of a small world, and says whether any breaks a "
-    "law.\n"
-    "  --quick        the small scopes alone, some seconds\n"
-    "  --jobs N       scopes explored at once (2)\n"
-    "  --inject BUG   inject a bug and print a shortest schedule that exposes it\n"
-    "  --list-bugs    list the bugs that can be injected\n"
-    "  --json FILE    writes the last line there too\n";
+    "Runs the transaction code through every schedule of a small model and checks its invariants.\n"
+    "  --quick        explore only the small scopes (a few seconds)\n"
+    "  --jobs N       number of scopes to explore in parallel (default: 2)\n"
+    "  --inject BUG   enable an injected bug and print a shortest counterexample\n"
+    "  --list-bugs    list the injected bugs\n"
+    "  --json FILE    also write the JSON summary to FILE\n";
 
 struct Arguments {
   bool help = false;
@@ -49,7 +48,7 @@ Arguments parse(int argc, char** argv) {
     const auto value = [&]() -> std::string {
       if (flag.size() < argument.size()) return std::string(argument.substr(flag.size() + 1));
       if (i + 1 < argc) return argv[++i];
-      arguments.mistake = fmt::format("{} needs a value", flag);
+      arguments.mistake = fmt::format("{} requires a value", flag);
       return {};
     };
     if (flag == "--help") {
@@ -64,30 +63,30 @@ Arguments parse(int argc, char** argv) {
       arguments.json = value();
     } else if (flag == "--jobs") {
       arguments.jobs = std::strtoul(value().c_str(), nullptr, 10);
-      if (arguments.jobs == 0) arguments.mistake = "--jobs needs a number from 1 on";
+      if (arguments.jobs == 0) arguments.mistake = "--jobs must be a positive integer";
     } else {
-      arguments.mistake = fmt::format("there is no option '{}': see --help", flag);
+      arguments.mistake = fmt::format("unknown option '{}'; see --help", flag);
     }
   }
   return arguments;
 }
 
 void show(const Explored& explored) {
-  fmt::print("{:20} {:>11} states, {:>12} steps, {:>3} deep, {:>9} runs to the end, {:6.1f} s, {}\n",
+  fmt::print("{:20} {:>11} states, {:>12} steps, {:>3} deep, {:>9} liveness runs, {:6.1f} s, {}\n",
              explored.scope, explored.states, explored.steps, explored.depth, explored.healed,
              explored.seconds,
-             explored.finding    ? "A LAW IS BROKEN"
+             explored.finding    ? "INVARIANT VIOLATED"
              : explored.complete ? "complete"
-                                 : "NOT complete: too many states");
+                                 : "INCOMPLETE: state limit reached");
   if (explored.finding) {
     std::size_t nth = 0;
     for (const std::string& step : explored.finding->steps) fmt::print("  {:>2}. {}\n", ++nth, step);
-    fmt::print("  broken: {}\n", explored.finding->law);
+    fmt::print("  violation: {}\n", explored.finding->law);
   }
   std::fflush(stdout);
 }
 
-// Scope by scope, on several threads; no further ones after a finding.
+// Explores the scopes in parallel, and starts no further scope after a violation.
 std::vector<Explored> explore_all(const std::vector<Scope>& scopes, std::size_t jobs) {
   std::vector<Explored> all;
   std::mutex mutex;
@@ -126,9 +125,9 @@ std::string json_of(const std::vector<Explored>& all, std::size_t scopes, const 
         each.empty() ? "" : ",", one.scope, one.states, one.steps, one.depth, one.complete, one.seconds);
   }
   const std::string planted =
-      plant.empty() ? "" : fmt::format(R"("plant":"{}","caught":{},)", plant, !broken.empty());
+      plant.empty() ? "" : fmt::format(R"("bug":"{}","caught":{},)", plant, !broken.empty());
   return fmt::format(
-      R"({{"exhaustive":true,{}"complete":{},"states":{},"steps":{},"healed":{},"broken":"{}","scopes":[{}]}})",
+      R"({{"exhaustive":true,{}"complete":{},"states":{},"steps":{},"liveness_runs":{},"violation":"{}","scopes":[{}]}})",
       planted, complete, states, steps, healed, broken, each);
 }
 
@@ -138,7 +137,7 @@ bool plant_bug(const std::string& name) {
     bugs::active = one.name;
     return true;
   }
-  fmt::print(stderr, "vow_explore: unknown bug '{}': see --list-bugs\n", name);
+  fmt::print(stderr, "vow_explore: unknown injected bug '{}'; see --list-bugs\n", name);
   return false;
 }
 
@@ -151,7 +150,7 @@ int run(const Arguments& arguments) {
   }
   if (!arguments.plant.empty() && !plant_bug(arguments.plant)) return 2;
   make_checks_throw();
-  // A mistake shows in the small scopes already, and there by the shortest ways.
+  // Every injected bug shows in the quick scopes, which also give the shortest counterexamples.
   const bool small = arguments.quick || !arguments.plant.empty();
   const auto chosen = small ? quick_scopes() : full_scopes();
   const std::vector<Scope> scopes(chosen.begin(), chosen.end());

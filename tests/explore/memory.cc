@@ -43,7 +43,7 @@ std::unique_ptr<RealLeader> Memory::run_to(State state) const {
 }
 
 Memory::State Memory::intern(const RealLeader& run, State before, Input input) {
-  VOW_CHECK(known_.size() < std::numeric_limits<State>::max(), "this scope is too large");
+  VOW_CHECK(known_.size() < std::numeric_limits<State>::max(), "the scope has too many leader states");
   const auto [at, is_new] = by_key_.try_emplace(run.key(), static_cast<State>(known_.size()));
   if (is_new) {
     auto known = std::make_unique<Known>();

@@ -1,9 +1,8 @@
-// One leader's memory and replicated state: the product's own code, run on inputs, with its states numbered.
+// A memoized transition function for one leader's in-memory and replicated state.
 //
-// Two histories that leave the same behind are one state, which stands for the shorter of them. What a state
-// does with an input is found out once, by running the real OpenTransactions and Decisions on its history;
-// from then on it is looked up. memory_test.cc shows that nothing that matters is left out of what makes two
-// states the same.
+// Input histories with the same key() are one numbered state, represented by the first history that reached
+// it. Each transition is computed once, by replaying that history on the real OpenTransactions and Decisions,
+// and is then looked up. leader_cache_test.cc checks that the key omits nothing that affects behavior.
 #pragma once
 
 #include <array>
@@ -19,18 +18,18 @@
 
 namespace vow::explore {
 
-// What an input led to, besides a new state.
+// The next state and the output of one input.
 struct Reaction {
   std::uint16_t next = 0;
-  std::uint8_t verdict = 0;  // txn::Verdict; 0: this input has no answer
-  std::uint8_t settled = 0;  // one bit for each verdict that those who wait are told, as `said` in world.h
-  Set proposed = 0;          // in a decision
+  std::uint8_t verdict = 0;  // txn::Verdict, or 0 if the input has no response
+  std::uint8_t settled = 0;  // outcome_bit() of each verdict delivered to waiting callers
+  Set proposed = 0;          // preparations in a proposed decision
   Set told_commit = 0;
   Set told_rollback = 0;
   Set told_prepare = 0;
   bool finished = false;
-  bool changes = false;         // the state
-  std::uint16_t complaint = 0;  // of a check that failed, if it is not zero
+  bool changes = false;         // next differs from the current state
+  std::uint16_t complaint = 0;  // index of the message of a failed check, or 0
 };
 
 class RealLeader;
@@ -38,7 +37,7 @@ class RealLeader;
 class Memory {
  public:
   using State = std::uint16_t;
-  static constexpr State empty = 0;  // follows, and has applied nothing
+  static constexpr State empty = 0;  // a follower that has applied nothing
 
   Memory(const Scope& scope, std::uint8_t own_term);
   ~Memory();
@@ -47,13 +46,12 @@ class Memory {
   [[nodiscard]] const std::string& complaint(const Reaction& reaction) const {
     return complaints_[reaction.complaint];
   }
-  // Nothing is left to be done here, and nothing is remembered that should have gone.
+  // Returns true if the leader has no pending work and no leftover table entry.
   [[nodiscard]] bool is_idle(State state) const { return known_[state]->idle; }
-  // In words.
   [[nodiscard]] std::string words(State state) const;
   [[nodiscard]] std::size_t size() const { return known_.size(); }
-  // What a leader of this term answers to a question, if it can tell without having led: of a preparation, or
-  // of the transaction if there is none.
+  // Returns a follower's verdict on a preparation, or on the transaction if `preparation` is
+  // whole_transaction.
   [[nodiscard]] txn::Verdict answer_following(State state, std::uint8_t preparation, std::uint8_t last_term);
 
  private:
@@ -63,7 +61,7 @@ class Memory {
     std::string key;
     bool idle = false;
     std::array<std::uint32_t, input_count>
-        reactions{};  // by input, one more than its place; 0: not known yet
+        reactions{};  // per input: index into transitions_ + 1, or 0
   };
 
   [[nodiscard]] std::unique_ptr<RealLeader> run_to(State state) const;

@@ -1,5 +1,4 @@
-// That looking up what a leader does is as good as running it: over random histories, the numbered states
-// react as one long-lived leader does.
+// Checks over random histories that the cached transitions match those of a long-lived real leader.
 #include "tests/explore/memory.h"
 
 #include <ostream>
@@ -15,7 +14,8 @@ void PrintTo(const Scope& scope, std::ostream* out) { *out << scope.name; }
 
 namespace {
 
-// Inputs as they may come: a decision is applied once it was proposed, a finish once all have confirmed.
+// A generator of valid input sequences: a decision is applied only after it was proposed, and a Finish only
+// after all branches have confirmed.
 class Walk {
  public:
   Walk(const Scope& scope, Random& random) : scope_(scope), random_(random) {}
@@ -35,7 +35,7 @@ class Walk {
   }
 
  private:
-  // Rather what leads on than what ends it all.
+  // Draws an input, favoring those that make progress over those that abort the transaction.
   [[nodiscard]] Input any() {
     const auto preparation = static_cast<std::uint8_t>(random_.below(preparations));
     if (random_.chance(0.25)) return {InputKind::vote_prepared, static_cast<std::uint8_t>(preparation & 2)};
@@ -94,9 +94,9 @@ void expect_same(const Reaction& looked_up, const Reaction& run) {
   ASSERT_EQ(looked_up.finished, run.finished);
 }
 
-class ALeadersMemory : public ::testing::TestWithParam<Scope> {};
+class LeaderCacheTest : public ::testing::TestWithParam<Scope> {};
 
-TEST_P(ALeadersMemory, ReactsAsTheLeaderItselfDoes) {
+TEST_P(LeaderCacheTest, MatchesRealLeader) {
   make_checks_throw();
   const Scope scope = GetParam();
   Random random(1);
@@ -119,11 +119,11 @@ TEST_P(ALeadersMemory, ReactsAsTheLeaderItselfDoes) {
       finished += looked_up.finished ? 1 : 0;
     }
   }
-  EXPECT_GT(proposed, 200u) << "the walks no longer lead anywhere";
+  EXPECT_GT(proposed, 200u) << "the random walks rarely reach a decision";
   EXPECT_GT(finished, 50u);
 }
 
-INSTANTIATE_TEST_SUITE_P(Scopes, ALeadersMemory,
+INSTANTIATE_TEST_SUITE_P(Scopes, LeaderCacheTest,
                          ::testing::ValuesIn(quick_scopes().begin(), quick_scopes().end()),
                          [](const auto& each) { return std::string(each.param.name); });
 

@@ -1,11 +1,11 @@
-// What may happen in a world, and what comes of it.
+// The transition system: the steps that are enabled in a state, and their effects.
 //
-//   leaders        the product's code (memory.h); each goes on for ever with its own table, deposed or not
-//   Raft           its guarantees: one log, whose entries all get committed. Only the leader of a term may
-//                  append entries of that term, and only until a leader of a higher term has appended its
-//                  own; what it proposed may be lost. A leader answers once its own first entry is applied.
-//   participants   as docs/protocol.md demands of them; initiators likewise
-//   laws           invariants.h
+//    leaders        the production code (leader_cache.h); each keeps its own table, even when deposed
+//    Raft           one log, all of whose entries commit. A leader appends entries of its term only until a
+//                   later leader has appended its own, so proposals may be lost. A leader serves requests
+//                   once its first entry is applied.
+//    participants   follow docs/protocol.md, as does the initiator
+//    invariants     invariants.h
 #pragma once
 
 #include <memory>
@@ -22,19 +22,20 @@ class Model {
   explicit Model(const Scope& scope);
 
   [[nodiscard]] World first();
-  // All steps that are possible; some of them change nothing.
+  // Fills `steps` with all enabled steps, including those that leave the state unchanged.
   void possible(const World& world, std::vector<Step>& steps) const;
-  // Throws Broken (invariants.h) if the step breaks a law. `words`, if given, gets the step as people read it.
+  // Returns the state after `step`, and describes the step in `description` unless that is null. Throws
+  // InvariantViolation.
   [[nodiscard]] World take(const World& world, Step step, std::string* words = nullptr);
 
-  // From here on nothing fails any more; either the highest leader goes on, or the next one takes over.
-  // Throws Broken if something is then left undone.
+  // Runs from `world` without faults, under the latest leader or, with `fail_over`, under the next one.
+  // Throws InvariantViolation if work remains.
   void heal(World world, bool fail_over);
 
   [[nodiscard]] const Scope& scope() const { return scope_; }
-  // Distinct states that the product's code was seen in.
+  // Returns the number of distinct leader states reached.
   [[nodiscard]] std::size_t memories() const;
-  // How often each verdict was given.
+  // Returns how often each verdict was returned.
   [[nodiscard]] const std::array<std::uint64_t, 16>& verdicts() const { return verdicts_; }
 
  private:
@@ -51,12 +52,12 @@ class Model {
   void apply_next(World& world, std::uint8_t term);
   void elect(World& world, std::uint8_t term);
 
-  // Feeds a leader and puts what comes of it into the world. Its verdict, if it answered.
+  // Passes an input to a leader and applies its output to `world`. Returns the verdict, if any.
   txn::Verdict feed(World& world, std::uint8_t term, Input input);
   static void told(World& world, std::uint8_t preparation, txn::Verdict verdict);
   [[nodiscard]] txn::Verdict other_cells_answer(std::uint8_t preparation) const;
 
-  // One round in which everybody does what is due.
+  // Runs one round in which every actor makes progress.
   void heal_once(World& world, std::uint8_t term);
   void check_end(const World& world, std::uint8_t term) const;
 
@@ -71,7 +72,7 @@ class Model {
   std::vector<Step> healing_steps_;
 };
 
-// What a replica does with an entry of a leader other than its first.
+// Returns the input that applies `entry`, which must not be a leader's first entry.
 [[nodiscard]] Input applying(const Entry& entry);
 
 [[nodiscard]] std::string name_of(std::uint8_t preparation);

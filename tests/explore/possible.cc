@@ -1,4 +1,4 @@
-// What may happen next.
+// Enumerates the enabled steps of a state.
 #include "coordinator/common/base/bug_injection.h"
 #include "tests/explore/model.h"
 
@@ -14,13 +14,13 @@ bool is_undurable(Holds holds) {
   return holds == Holds::undurable_prepared || holds == Holds::undurable_committed;
 }
 
-// It has done what it was told, or finds nothing left of what it voted for.
+// Returns true if the branch has executed its command, or no longer exists.
 bool has_ended(Holds holds) {
   return holds == Holds::committed || holds == Holds::undurable_committed || holds == Holds::rolled_back ||
          holds == Holds::gone;
 }
 
-// No instance holds the shared branch any more, and one did.
+// Returns true if some instance held the shared branch and none holds it now.
 bool shared_branch_is_undone(const World& world) {
   bool was_held = false;
   for (std::uint8_t one = 2; one < preparations; ++one) {
@@ -38,7 +38,7 @@ bool log_has(const World& world, EntryKind kind) {
   return false;
 }
 
-// Whose entries the log still takes.
+// Returns true if the leader of `term` can still append to the log.
 bool may_append(const World& world, std::uint8_t term) {
   for (std::uint8_t higher = static_cast<std::uint8_t>(term + 1); higher <= terms; ++higher) {
     if (world.leader(higher).own_entry != 0) return false;
@@ -93,7 +93,7 @@ void Model::possible_for_participants(const World& world, std::vector<Step>& ste
   }
 }
 
-// The initiator names what its calls returned to it, at most one preparation of each branch, and once.
+// The initiator requests commit once, and lists at most one started preparation of each branch.
 void Model::possible_names(const World& world, std::vector<Step>& steps) const {
   if (world.has_named != 0) return;
   std::vector<Set> of_a{0};

@@ -155,7 +155,7 @@ void RealLeader::pass(InputKind kind) {
       now_ms_ = std::max(now_ms_, deadline_ms);
       return;
     case InputKind::tick:
-      // Before its deadline nothing may come of it.
+      // A tick before the deadline must have no effect.
       if (now_ms_ >= deadline_ms) {
         now_ms_ = noticed_ms;
         ticked_past_ = true;
@@ -195,7 +195,7 @@ void RealLeader::apply(Input input) {
   }
 }
 
-// As coordinator/service/txn/txn_background.cc does it.
+// Mirrors coordinator/service/txn/txn_background.cc.
 void RealLeader::take_up() {
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
     const txn::Decision* decision = decisions_.at(slot);
@@ -208,7 +208,7 @@ void RealLeader::take_output(Reaction& reaction) {
   if (!table_) return;
   const txn::OpenTransactions::Output output = table_->take_output();
   for (const txn::Decide& decide : output.propose) {
-    VOW_CHECK(reaction.proposed == 0, "two decisions are proposed at once");
+    VOW_CHECK(reaction.proposed == 0, "two decisions are proposed in one step");
     for (const txn::NamedBranch& named : decide.branches)
       reaction.proposed = static_cast<Set>(reaction.proposed | set_of(number_of(named.preparation)));
   }
@@ -248,7 +248,7 @@ std::string RealLeader::key() const {
   if (const txn::Transaction* transaction = table_->find(xid_)) {
     put(static_cast<std::size_t>(transaction->state));
     put(transaction->reason == txn::Reason::only_read);
-    // The order in which they came matters to nobody.
+    // The order in which the branches arrived does not affect behavior.
     std::vector<std::array<std::size_t, 3>> branches;
     for (const txn::OpenBranch& branch : transaction->branches) {
       branches.push_back({number_of(branch.preparation), static_cast<std::size_t>(branch.standing),
@@ -267,7 +267,7 @@ std::string RealLeader::words() const {
   if (const txn::Decision* decision = decisions_.find(xid_)) {
     words = decision->is_finished() ? "decided and finished" : "decided";
   } else if (decisions_.has_bit(xid_)) {
-    words = "one bit left";
+    words = "compacted to its committed bit";
   } else {
     words = "no decision";
   }

@@ -1,4 +1,4 @@
-// The product's code for one leader and one transaction, fed with inputs one by one.
+// A driver that feeds inputs for one transaction to the production code of one leader.
 #pragma once
 
 #include <optional>
@@ -21,9 +21,10 @@ class RealLeader {
  public:
   RealLeader(const Scope& scope, std::uint8_t own_term);
 
-  // `next` is left alone. Throws CheckFailed if a check of the product does not hold.
+  // Applies the input and returns its output, without setting `next`. Throws CheckFailed if an assertion
+  // fails.
   Reaction feed(Input input);
-  // The same for two runs that will answer alike for ever.
+  // Returns a key that is equal for two leaders only if they behave identically on all future inputs.
   [[nodiscard]] std::string key() const;
   [[nodiscard]] std::string words() const;
   [[nodiscard]] bool is_idle() const;

@@ -46,7 +46,7 @@ class Search {
     next_.push_back(world);
   }
 
-  // All worlds one step further.
+  // Expands the frontier by one step.
   void next_depth() {
     const auto first = static_cast<std::uint32_t>(came_by_.size() - frontier_.size());
     for (std::size_t i = 0; i < frontier_.size(); ++i) {
@@ -75,7 +75,7 @@ class Search {
     if (options_.progress) options_.progress(came_by_.size(), explored_.depth);
   }
 
-  // To the world at_, and the last step from there.
+  // Returns the descriptions of the steps that lead to state current_, followed by last_.
   [[nodiscard]] std::vector<std::string> way() {
     std::vector<Step> steps;
     if (last_) steps.push_back(*last_);
@@ -91,8 +91,8 @@ class Search {
         break;
       }
     }
-    if (healing_ == 1) words.emplace_back("nothing fails any more");
-    if (healing_ == 2) words.emplace_back("the next leader takes over, and nothing fails any more");
+    if (healing_ == 1) words.emplace_back("faults stop");
+    if (healing_ == 2) words.emplace_back("the next leader is elected and faults stop");
     return words;
   }
 
@@ -104,7 +104,7 @@ class Search {
   std::vector<World> next_;
   std::vector<CameBy> came_by_;
   std::vector<Step> steps_;
-  // Where it is, for the case that a law is broken there.
+  // The position of the search, for reporting a violation.
   std::uint32_t at_ = 0;
   std::optional<Step> last_;
   int healing_ = 0;

@@ -1,5 +1,5 @@
-// The worlds that were seen, by a hash of 128 bits: with a thousand million of them, two would be taken for
-// one with a probability of about 10^-21.
+// The set of visited states, stored as 128-bit hashes. With 10^9 states, the probability of a collision is
+// about 10^-21.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@ class Seen {
  public:
   Seen() : places_(1u << 16) {}
 
-  // True if it is new.
+  // Returns true if the state was not visited before.
   bool insert(std::string_view bytes) {
     Hash hash{checksum(bytes), checksum(bytes, 0x9e3779b97f4a7c15)};
     if (hash == Hash()) hash.high = 1;
@@ -48,7 +48,7 @@ class Seen {
     places_ = std::move(larger);
   }
 
-  std::vector<Hash> places_;  // a power of two of them; zero is a free one
+  std::vector<Hash> places_;  // the size is a power of two; a zero hash is a free slot
   std::uint64_t size_ = 0;
 };
 

@@ -1,4 +1,4 @@
-// What comes of a step.
+// Applies a step to a state.
 #include <fmt/format.h>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -62,7 +62,7 @@ Model::Model(const Scope& scope) : scope_(scope) {
 World Model::first() {
   World world;
   for (std::uint8_t term = 1; term <= scope_.term; ++term) elect(world, term);
-  // A leader that is not the last to come needs its own entry, even where a mistake lets it answer before.
+  // Earlier leaders need their own entries even if an injected bug lets them respond without one.
   for (std::uint8_t term = 1; term <= scope_.term; ++term) {
     if (world.leader(term).own_entry == 0) world = take(world, {StepKind::own_entry, term, 0});
   }
@@ -152,7 +152,7 @@ void Model::take_message(World& world, Step step, std::string* into) {
       break;
     case StepKind::watcher_question:
       if (world.leader(step.term).memory != before)
-        throw Broken("a watcher's question changed what a leader remembers");
+        throw Broken("a watcher's query changed the leader's state");
       if (step.what != everything) {
         told(world, step.what, verdict);
         break;

@@ -1,4 +1,4 @@
-// Steps as people read them.
+// Human-readable descriptions of steps.
 #include <fmt/format.h>
 
 #include "tests/explore/model.h"
@@ -28,33 +28,33 @@ std::string Model::words(Step step) const {
     return fmt::format("{} reaches the leader of term {}", message, step.term);
   };
   const auto log = [&](const std::string& entry) {
-    return fmt::format("the log takes {} from the leader of term {}", entry, step.term);
+    return fmt::format("{} is appended by the leader of term {}", entry, step.term);
   };
   switch (step.kind) {
     case StepKind::enlists:
-      return who + " is begun by an instance that enlists";
+      return who + " is started by an instance that enlists it";
     case StepKind::prepares:
       return who + " prepares";
     case StepKind::reads_only:
-      return who + " only read, and leaves";
+      return who + " finishes as read-only";
     case StepKind::refuses:
       return who + " refuses";
     case StepKind::crashes:
       return who + "'s participant crashes";
     case StepKind::acts_on_commit:
-      return who + " is told committed, and commits";
+      return who + " receives committed and commits";
     case StepKind::acts_on_rollback:
-      return who + " is told rolled back, and rolls back";
+      return who + " receives rolled_back and rolls back";
     case StepKind::acts_on_nothing:
-      return who + " rolls back by itself";
+      return who + " rolls back unilaterally";
     case StepKind::makes_durable:
-      return who + "'s database writes what it had promised";
+      return who + "'s database syncs";
     case StepKind::vote:
       return leader("the vote of " + who);
     case StepKind::enlistment:
       return leader("the enlistment of " + who);
     case StepKind::question:
-      return leader("the question of " + who + " for its outcome");
+      return leader("the query of " + who + " for its outcome");
     case StepKind::confirmation:
       return leader("the confirmation of " + who);
     case StepKind::commit:
@@ -62,40 +62,40 @@ std::string Model::words(Step step) const {
     case StepKind::rollback:
       return leader("rollback");
     case StepKind::initiator_question:
-      return leader("the initiator's question for the outcome");
+      return leader("the initiator's outcome query");
     case StepKind::watcher_question:
-      return leader(step.what == everything ? "a watcher's question" : "a watcher's question for " + who);
+      return leader(step.what == everything ? "a watcher's query" : "a watcher's query for " + who);
     case StepKind::follower_question:
-      return fmt::format("a follower that has applied {} entries is asked for {}", step.term,
+      return fmt::format("a follower that has applied {} entries is queried for {}", step.term,
                          step.what == everything ? "the outcome" : who);
     case StepKind::other_cell_question:
-      return who + " asks a coordinator of another cell";
+      return who + " queries a node of another cluster";
     case StepKind::names:
-      return "the initiator asks for commit of " + names_of(step.what);
+      return "the initiator requests commit of " + names_of(step.what);
     case StepKind::deadline_passes:
-      return fmt::format("the deadline passes by the clock of term {}", step.term);
+      return fmt::format("the deadline passes on the clock of term {}", step.term);
     case StepKind::tick:
-      return fmt::format("the leader of term {} looks for deadlines", step.term);
+      return fmt::format("the leader of term {} checks deadlines", step.term);
     case StepKind::other_is_marked:
-      return "one other transaction is rolled back and another one is open, and no more fit";
+      return "other transactions take the only tombstone slot and the only open slot";
     case StepKind::other_ends:
-      return "the other transaction's deadline passes";
+      return "the other transactions expire";
     case StepKind::election:
       return fmt::format("a leader of term {} is elected", step.term);
     case StepKind::takes_up:
-      return fmt::format("the leader of term {} takes up what earlier ones left undone", step.term);
+      return fmt::format("the leader of term {} resumes the decisions of earlier terms", step.term);
     case StepKind::own_entry:
-      return log("its own first entry");
+      return log("the term's first entry");
     case StepKind::append_decide:
       return log("the decision on " + names_of(step.what));
     case StepKind::append_leftover_decide:
       return log("an earlier leader's decision on " + names_of(step.what));
     case StepKind::append_finish:
-      return log("that the decision is finished");
+      return log("a Finish record");
     case StepKind::append_advance:
-      return log("that the grace is past");
+      return log("an Advance record past the grace period");
     case StepKind::append_horizon:
-      return log("a horizon beyond the deadline");
+      return log("an Advance record with a horizon past the deadline");
     case StepKind::apply:
       return fmt::format("the leader of term {} applies an entry", step.term);
   }

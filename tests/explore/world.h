@@ -1,9 +1,10 @@
-// One state of the explored world, small enough to have millions of them, and what may happen next in it.
+// A state of the model, small enough to store millions of, and the steps that lead from one state to the
+// next.
 //
-// The network is the set of all messages ever sent: any of them may be delivered at any time, to anyone, any
-// number of times, or never. So a message is not in the state if what it was sent for is: a vote that was
-// once given may arrive for ever. A crash of a participant loses nothing that it has not lost already by
-// forgetting whom it asked; an initiator that crashes is one that does nothing more.
+// The network is the set of all messages ever sent: each may be delivered at any time, to any node, any
+// number of times, or never. Messages are therefore not stored but derived from the state that caused them: a
+// vote that was once cast can always arrive. A participant crash loses only volatile state, and a crashed
+// initiator is one that takes no further steps.
 #pragma once
 
 #include <array>
@@ -16,22 +17,22 @@
 
 namespace vow::explore {
 
-// What a participant durably holds of one preparation.
+// The participant's state of one preparation.
 enum class Holds : std::uint8_t {
-  nothing,      // not asked yet
-  working,      // enlisted, in its memory alone
-  gone,         // lost with its memory, or given up before it was prepared
-  prepared,     //
-  read_only,    // has left
-  refused,      //
-  committed,    //
-  rolled_back,  //
-  // only with mistakes planted in participants
-  undurable_prepared,   // has voted, and would not survive a crash
-  undurable_committed,  // has confirmed, and would not survive a crash
+  nothing,      // not started
+  working,      // enlisted, in memory only
+  gone,         // lost in a crash or abandoned before prepare
+  prepared,
+  read_only,    // finished at its vote
+  refused,
+  committed,
+  rolled_back,
+  // Reachable only with bugs injected into participants.
+  undurable_prepared,   // voted, but would not survive a crash
+  undurable_committed,  // confirmed, but would not survive a crash
 };
 
-// What somebody was told of the transaction as a whole, for good.
+// Bits for the final outcomes that were reported for the whole transaction.
 inline constexpr std::uint8_t said_committed = 1;
 inline constexpr std::uint8_t said_rolled_back = 2;
 inline constexpr std::uint8_t said_nothing_to_commit = 4;
@@ -55,32 +56,32 @@ struct Entry {
   Set set = 0;
 };
 
-// One leader, which may go on for ever after others have taken over.
+// The leader of one term. It may keep running indefinitely after it is deposed.
 struct Leading {
   std::uint16_t memory = 0;
-  std::uint8_t applied = 0;       // entries of the log
-  std::uint8_t elected = 0;       // it answers: 1, and has looked for what earlier leaders left undone: 2
-  std::uint8_t own_entry = 0;     // its term's first entry is committed
-  Set proposed = 0;               // in a decision that may still be on its way
-  std::uint8_t finish = 0;        // a finish is proposed
-  std::uint8_t other_marked = 0;  // others took the only places: 1, and they are free again: 2
+  std::uint8_t applied = 0;       // number of log entries
+  std::uint8_t elected = 0;       // 1: serves requests; 2: has also resumed the decisions of earlier terms
+  std::uint8_t own_entry = 0;     // the first entry of its term is committed
+  Set proposed = 0;               // preparations in a proposed decision, which may still be in flight
+  std::uint8_t finish = 0;        // a Finish record is proposed
+  std::uint8_t other_marked = 0;  // 1: other transactions fill the tables; 2: they have expired
 };
 
 struct World {
   static constexpr std::size_t log_max = 10;
 
   std::array<Holds, preparations> holds{};
-  // Preparations for which such an answer or command is in the network.
+  // Preparations for which a response or command with this action is in the network.
   Set told_commit = 0;
   Set told_rollback = 0;
-  std::uint8_t told_prepare = 0;  // the shared branch
+  std::uint8_t told_prepare = 0;  // applies to the shared branch
   std::uint8_t said = 0;
-  std::uint8_t has_named = 0;        // the initiator asked for commit,
-  Set named = 0;                     // of these
-  std::uint8_t deadline_passed = 0;  // for the leader of the transaction's term
+  std::uint8_t has_named = 0;        // the initiator requested commit
+  Set named = 0;                     // the preparations listed in that request
+  std::uint8_t deadline_passed = 0;  // on the clock of the transaction's leader
   std::uint8_t log_size = 0;
   std::array<Entry, log_max> log{};
-  std::array<Leading, terms> leaders{};  // by term, from 1
+  std::array<Leading, terms> leaders{};  // indexed by term - 1
 
   [[nodiscard]] Leading& leader(std::uint8_t term) { return leaders[term - 1u]; }
   [[nodiscard]] const Leading& leader(std::uint8_t term) const { return leaders[term - 1u]; }
@@ -88,10 +89,10 @@ struct World {
     return {reinterpret_cast<const char*>(this), sizeof(*this)};
   }
 };
-static_assert(std::has_unique_object_representations_v<World>, "worlds are compared by their bytes");
+static_assert(std::has_unique_object_representations_v<World>, "states are compared bytewise");
 
 enum class StepKind : std::uint8_t {
-  // a participant, of one preparation
+  // Participant steps, for one preparation.
   enlists,
   prepares,
   reads_only,
@@ -99,9 +100,9 @@ enum class StepKind : std::uint8_t {
   crashes,
   acts_on_commit,
   acts_on_rollback,
-  acts_on_nothing,  // a planted mistake: rolls back though nobody said so
-  makes_durable,    // what a planted mistake left undurable
-  // a message reaches a leader
+  acts_on_nothing,  // injected bug: rolls back unilaterally
+  makes_durable,    // syncs a write that an injected bug left volatile
+  // Delivery of a message to a leader.
   vote,
   enlistment,
   question,
@@ -110,17 +111,17 @@ enum class StepKind : std::uint8_t {
   rollback,
   initiator_question,
   watcher_question,
-  // ... or another node
+  // Delivery of a query to another node.
   follower_question,
   other_cell_question,
-  // the initiator
+  // The initiator chooses the preparations to commit.
   names,
-  // time
+  // Time.
   deadline_passes,
   tick,
   other_is_marked,
   other_ends,
-  // the log
+  // The log.
   election,
   takes_up,
   own_entry,
@@ -135,8 +136,8 @@ inline constexpr std::size_t step_kinds = static_cast<std::size_t>(StepKind::app
 
 struct Step {
   StepKind kind = StepKind::tick;
-  std::uint8_t term = 0;  // of the leader concerned
-  std::uint8_t what = 0;  // the preparation or set concerned; `everything` is the whole transaction
+  std::uint8_t term = 0;  // the leader's term; for follower_query, the number of applied entries
+  std::uint8_t what = 0;  // a preparation, a set, or whole_transaction
 };
 inline constexpr std::uint8_t everything = 31;
 

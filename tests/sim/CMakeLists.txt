@@ -19,7 +19,7 @@ vow_test(sim_parts
     linearizability_test.cc machine_clock_test.cc network_test.cc bug_catalog_test.cc register_machine_test.cc
   DEPENDS simulator_injected)
 vow_test(sim_smoke OPTIMIZED SOURCES smoke_test.cc DEPENDS simulator_injected LABELS asan)
-set_tests_properties(sim_smoke PROPERTIES COST 100) # it begins first: with sanitizers it takes longest
-vow_test(plants OPTIMIZED SOURCES injected_bugs_test.cc DEPENDS simulator_injected LABELS slow)
+set_tests_properties(sim_smoke PROPERTIES COST 100) # start first: it is the slowest test under sanitizers
+vow_test(sim_injected_bugs OPTIMIZED SOURCES injected_bugs_test.cc DEPENDS simulator_injected LABELS slow)
 add_test(NAME sim COMMAND vow_sim --seeds 200 --jobs 2)
 set_tests_properties(sim PROPERTIES LABELS slow)

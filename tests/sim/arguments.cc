@@ -32,15 +32,15 @@ bool take(std::string_view option, std::string_view value, Arguments& arguments)
   if (option == "--first-seed") return number(value, arguments.first_seed.emplace());
   if (option == "--seed") return number(value, arguments.seed.emplace());
   if (option == "--jobs") return number(value, arguments.jobs) && arguments.jobs > 0;
-  if (option == "--nodes-max") return number(value, arguments.restrictions.nodes_max.emplace());
+  if (option == "--max-nodes") return number(value, arguments.restrictions.nodes_max.emplace());
   if (option == "--without") return without(value, arguments.restrictions);
   if (option == "--store") {
     arguments.restrictions.sqlite = value == "sqlite";
     return value == "sqlite" || value == "memory";
   }
   if (option == "--world") {
-    arguments.restrictions.kind = value == "cell" ? Kind::cell : Kind::registers;
-    return value == "cell" || value == "registers";
+    arguments.restrictions.kind = value == "coordinator" ? Kind::cell : Kind::registers;
+    return value == "coordinator" || value == "registers";
   }
   if (option == "--json")
     arguments.json = value;
@@ -54,25 +54,24 @@ bool take(std::string_view option, std::string_view value, Arguments& arguments)
 }  // namespace
 
 const char* const usage =
-    "vow_sim: whole cells in virtual time, with everything going wrong\n"
+    "vow_sim: deterministic simulation of a cluster under fault injection\n"
     "\n"
-    "  --seeds N         how many seeds to run (200)\n"
-    "  --first-seed S    run S, S+1, ...; otherwise fresh ones\n"
-    "  --seed S          run this one alone, and show what happens\n"
-    "  --jobs J          how many at once (one for each processor)\n"
-    "  --json FILE       write the last line to a file as well\n"
-    "  --without A,B     leave out these kinds of faults\n"
-    "  --nodes-max N     no more nodes than this at the beginning\n"
-    "  --store KIND      memory or sqlite; otherwise drawn\n"
-    "  --world KIND      registers or cell; otherwise drawn\n"
-    "  --inject BUG      inject a bug, find a seed that catches it, and show its shortest trace\n"
-    "  --rare            say how often everything happened that must happen sometimes\n"
-    "  --no-shrink       with --inject: only find a seed\n"
-    "  --list-bugs       list the bugs that can be injected\n"
+    "  --seeds N         number of seeds to run (default: 200)\n"
+    "  --first-seed S    run seeds S, S+1, ... (default: random)\n"
+    "  --seed S          run only this seed and print its trace\n"
+    "  --jobs J          number of seeds to run in parallel (default: one per CPU)\n"
+    "  --json FILE       also write the JSON summary to FILE\n"
+    "  --without A,B     disable these kinds of faults\n"
+    "  --max-nodes N     maximum initial cluster size\n"
+    "  --store KIND      memory or sqlite (default: chosen by the seed)\n"
+    "  --world KIND      registers or coordinator (default: chosen by the seed)\n"
+    "  --inject NAME     enable an injected bug, find a seed that detects it, and print a minimized trace\n"
+    "  --rare            print how often each rare event occurred\n"
+    "  --no-shrink       with --inject: do not minimize the failing run\n"
+    "  --list-bugs       list the injected bugs\n"
     "\n"
-    "The last line on stdout is one JSON object. The exit status is 0 only if no seed failed, and nothing "
-    "that must\n"
-    "happen sometimes was missing from 200 seeds or more; with --inject, only if the bug was caught.\n";
+    "The last line on stdout is a JSON summary. The exit status is 0 if no seed failed and, with 200 or\n"
+    "more seeds, every rare event occurred. With --inject it is 0 if the bug was detected.\n";
 
 Result<Arguments, std::string> parse(int argc, const char* const* argv) {
   Arguments arguments;
@@ -96,7 +95,7 @@ Result<Arguments, std::string> parse(int argc, const char* const* argv) {
         value = argv[++i];
       }
       if (!take(option, value, arguments))
-        return Failure{fmt::format("'{} {}' is not understood: see vow_sim --help", option, value)};
+        return Failure{fmt::format("invalid argument '{} {}'; see vow_sim --help", option, value)};
     }
   }
   return arguments;

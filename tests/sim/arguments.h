@@ -1,4 +1,4 @@
-// What vow_sim is asked to do.
+// Command-line arguments of vow_sim.
 #pragma once
 
 #include <cstdint>
@@ -15,18 +15,18 @@ struct Arguments {
   bool list_bugs = false;
   bool rare = false;
   std::uint64_t seeds = 200;
-  std::optional<std::uint64_t> first_seed;  // none: a fresh one
-  std::optional<std::uint64_t> seed;        // this one alone, with its trace
+  std::optional<std::uint64_t> first_seed;  // random if unset
+  std::optional<std::uint64_t> seed;        // run only this seed and print its trace
   std::size_t jobs = 1;
-  std::string json;   // a file for the report, besides stdout
-  std::string plant;  // a planted bug to switch on
+  std::string json;   // file that receives a copy of the JSON report
+  std::string plant;  // name of the injected bug to enable
   bool shrink = true;
   Restrictions restrictions;
 };
 
 extern const char* const usage;
 
-// The reason if they make no sense.
+// Parses the command line, or returns an error message.
 [[nodiscard]] Result<Arguments, std::string> parse(int argc, const char* const* argv);
 
 }  // namespace vow::sim

@@ -1,4 +1,4 @@
-// The planted bugs (coordinator/common/base/bug_injection.h), each of which some checker must catch.
+// The injected bugs (coordinator/common/base/bug_injection.h). Some checker must detect each of them.
 #pragma once
 
 #include <cstdint>
@@ -9,9 +9,9 @@
 namespace vow::sim {
 
 struct Plant {
-  // In which world it shows; or which tests else must catch it, since no run of a whole cell gets there:
-  // leftover decisions the exhaustive exploration (tests/explore), reports the delivery's own
-  // (tests/service), sagas random ones (tests/state/saga).
+  // The scenario that detects the bug. Simulated runs do not reliably reach the `other_tests` bugs, which are
+  // detected by tests/explore (leftover decisions, tombstones), tests/service (delivery) and
+  // tests/state/saga.
   enum class Catcher : std::uint8_t { registers, transactions, others };
 
   const char* name;
@@ -21,7 +21,7 @@ struct Plant {
   [[nodiscard]] Kind world() const { return catcher == Catcher::registers ? Kind::registers : Kind::cell; }
 };
 
-// By name.
+// Returns all injected bugs.
 [[nodiscard]] std::span<const Plant> plants();
 
 }  // namespace vow::sim

@@ -12,7 +12,7 @@
 namespace vow::sim {
 namespace {
 
-// Runs at the root of the repository.
+// Returns the names of the bugs in the directory's sources. The path is relative to the repository root.
 std::set<std::string> planted_in(const std::string& folder) {
   const std::regex planted("VOW_INJECTED_BUG\\((\\w+)\\)");
   std::set<std::string> names;
@@ -28,17 +28,17 @@ std::set<std::string> planted_in(const std::string& folder) {
   return names;
 }
 
-TEST(Plants, TheTableNamesEveryBugThatIsPlantedAndNoOther) {
+TEST(BugCatalog, MatchesSources) {
   std::set<std::string> in_code = planted_in("coordinator");
   in_code.merge(planted_in("storage"));
   in_code.merge(planted_in("tests/sim/coordinator"));
   std::set<std::string> in_table;
   for (const Plant& plant : plants()) in_table.insert(plant.name);
   EXPECT_THAT(in_table, ::testing::ContainerEq(in_code));
-  EXPECT_EQ(plants().size(), in_table.size()) << "a name is there twice";
+  EXPECT_EQ(plants().size(), in_table.size()) << "duplicate name";
 }
 
-TEST(Plants, EachSaysWhatIsWrong) {
+TEST(BugCatalog, DescribesEveryBug) {
   for (const Plant& plant : plants()) EXPECT_STRNE(plant.words, "") << plant.name;
 }
 

@@ -1,5 +1,5 @@
-// A member that takes longer for a snapshot than its cell takes until the next one catches up all the same,
-// while clients go on.
+// Checks that a follower catches up under load even if a snapshot transfer takes longer than the interval
+// between snapshots.
 #include <gtest/gtest.h>
 
 #include "coordinator/common/base/check.h"
@@ -9,8 +9,8 @@
 namespace vow::sim {
 namespace {
 
-// A snapshot of seven pieces takes a third of a second. Clients write enough for a new one several times in
-// that time.
+// Returns options under which a seven-chunk snapshot takes a third of a second, during which the clients
+// trigger several newer snapshots.
 Options busy() {
   Options options;
   options.nodes = 3;
@@ -38,7 +38,7 @@ class CatchUp : public ::testing::Test {
     for (Host* host : cluster_.running()) {
       if (!host->leads()) return *host;
     }
-    throw std::runtime_error("no node follows");
+    throw std::runtime_error("no follower");
   }
   Index snapshot_of_leader() {
     const Host* leader = cluster_.leader();
@@ -51,7 +51,7 @@ class CatchUp : public ::testing::Test {
   Cluster cluster_{world_, network_, scenario_, Random(4)};
 };
 
-TEST_F(CatchUp, ThoughNewerSnapshotsReplaceTheOneThatIsSent) {
+TEST_F(CatchUp, SucceedsWhileNewerSnapshotsAreTaken) {
   Host& slow = follower();
   slow.crash(Crash::process);
   pass(2 * second);
@@ -65,15 +65,15 @@ TEST_F(CatchUp, ThoughNewerSnapshotsReplaceTheOneThatIsSent) {
     const Index before = std::exchange(newest, snapshot_of_leader());
     if (slow.is_receiving() && newest != before) ++replaced;
   }
-  EXPECT_EQ(world_.counters.snapshot_installs, 1U) << "it never got a whole one";
-  EXPECT_GE(replaced, 2U) << "it was not slow enough to show anything";
+  EXPECT_EQ(world_.counters.snapshot_installs, 1U) << "the follower never installed a snapshot";
+  EXPECT_GE(replaced, 2U) << "the transfer was too fast to overlap newer snapshots";
 
-  // What was written meanwhile comes from the log.
+  // Entries written during the transfer are replicated from the log.
   pass(2 * second);
   const Index committed = cluster_.checker().committed();
   pass(second);
   EXPECT_GE(slow.node()->applied().index, committed);
-  EXPECT_EQ(world_.counters.snapshot_installs, 1U) << "it needed another snapshot";
+  EXPECT_EQ(world_.counters.snapshot_installs, 1U) << "the follower needed a second snapshot";
 }
 
 }  // namespace

@@ -44,7 +44,7 @@ void Cluster::stopped(NodeId node, const storage::Error& why) {
   if (host == nullptr) return;
   if (why.fault == storage::Fault::failed) world_.happened(Rare::disk_write_failed);
   if (why.fault == storage::Fault::no_space)
-    throw Violation("want of room, or of files to open, stops no node",
+    throw Violation("a node does not stop when it runs out of disk space or file descriptors",
                     fmt::format("node {} stopped: {}", node.value(), why.what));
   host->crash(random_.chance(0.5) ? Crash::power : Crash::process);
   if (host->is_explained_by_damage(why)) {

@@ -1,6 +1,5 @@
-// All computers of a run, and who among them may be harmed without breaking what nobody promises: as long as
-// a majority of every configuration that may be in force has its disks, everything acknowledged must survive
-// and all must go on.
+// The hosts of a run. Also decides which disks may be destroyed: as long as a majority of every configuration
+// that may be in effect keeps its disks, acknowledged data must survive and the cluster must make progress.
 #pragma once
 
 #include <map>
@@ -16,25 +15,26 @@ class Cluster {
  public:
   Cluster(World& world, Network& network, Programs& programs, Random random);
 
-  // The first nodes, all with the same beginning.
+  // Creates the initial members, all with the same initial snapshot.
   void begin(std::size_t nodes);
-  // A new node with an empty configuration, which waits to be taken in.
+  // Creates a node with an empty configuration that waits to be added.
   Host& add_joiner();
-  // Starts a node that is down, again and again until it starts, or is lost because its disk is damaged.
+  // Starts a stopped node after `delay`. Retries until it runs, or is lost because its disk is corrupt.
   void start_soon(NodeId node, Time delay);
-  // Takes away a node that is a member no longer, or lost.
+  // Removes a node that is lost or no longer a member.
   void retire(NodeId node);
 
   [[nodiscard]] Host* host(NodeId node);
-  // Those that are not lost, by id.
+  // Returns the hosts that are not lost, ordered by id.
   [[nodiscard]] std::vector<Host*> hosts();
   [[nodiscard]] std::vector<Host*> running();
-  // Lost, but still a member of the newest committed configuration.
+  // Returns the lost nodes that are still in the latest committed configuration.
   [[nodiscard]] std::set<NodeId> lost_members() const;
-  // Who leads in the highest term; null if nobody does.
+  // Returns the leader with the highest term, or null.
   [[nodiscard]] Host* leader();
 
-  // Whether everything can still be finished if these disks are lost, and in this configuration too.
+  // Return true if every possible configuration keeps a quorum of disks, after the loss of `node` or
+  // including `wanted`.
   [[nodiscard]] bool survives_loss_of(NodeId node) const { return survives({node}, nullptr); }
   [[nodiscard]] bool survives(const raft::Configuration& wanted) const { return survives({}, &wanted); }
 
@@ -53,7 +53,7 @@ class Cluster {
   SafetyChecker::PromisedLogs logs_;
   SafetyChecker checker_;
   std::map<NodeId, std::unique_ptr<Host>> hosts_;
-  std::vector<std::unique_ptr<Host>> retired_;  // events may still name them
+  std::vector<std::unique_ptr<Host>> retired_;  // pending events may still refer to them
   std::set<NodeId> starting_;
   NodeId next_id_{1};
 };

@@ -1,4 +1,4 @@
-// How much happened. A sum of these is the proof that a run was not idle.
+// Activity counters. Their totals show that the runs did real work.
 #pragma once
 
 #include <cstdint>
@@ -6,11 +6,11 @@
 namespace vow::sim {
 
 struct Counters {
-  std::uint64_t operations = 0;  // answered, and checked
+  std::uint64_t operations = 0;  // completed and checked
   std::uint64_t entries = 0;     // committed
   std::uint64_t transactions = 0;
   std::uint64_t transactions_committed = 0;
-  std::uint64_t transactions_rolled_back = 0;  // as their initiators heard
+  std::uint64_t transactions_rolled_back = 0;  // as reported to initiators
   std::uint64_t crashes = 0;
   std::uint64_t partitions = 0;
   std::uint64_t disk_faults = 0;

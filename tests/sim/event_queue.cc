@@ -12,7 +12,7 @@ bool EventQueue::later(const Event& a, const Event& b) {
 }
 
 void EventQueue::at(Time when, Action action) {
-  VOW_CHECK(when >= now_, "an event at {} was asked for at {}", when, now_);
+  VOW_CHECK(when >= now_, "cannot schedule an event at {}: the time is already {}", when, now_);
   heap_.push_back({when, next_sequence_++, std::move(action)});
   std::push_heap(heap_.begin(), heap_.end(), later);
 }

@@ -1,5 +1,5 @@
-// Virtual time, and what is to happen in it. Events of one moment happen in the order in which they were
-// asked for, so that a run depends on its seed alone.
+// Virtual time and its pending events. Events with the same time run in the order in which they were
+// scheduled, so a run depends only on its seed.
 #pragma once
 
 #include <cstdint>
@@ -24,9 +24,9 @@ class EventQueue {
 
   void at(Time when, Action action);
   void after(Time delay, Action action) { at(now_ + delay, std::move(action)); }
-  // Carries out the next event; false if there is none.
+  // Runs the next event. Returns false if there is none.
   bool run_next();
-  // Carries out all events up to and including this moment, which it then is.
+  // Runs all events up to and including `time`, then advances the clock to it.
   void run_until(Time when);
 
  private:
@@ -40,7 +40,7 @@ class EventQueue {
   Time now_ = 0;
   std::uint64_t next_sequence_ = 0;
   std::uint64_t executed_ = 0;
-  std::vector<Event> heap_;  // the earliest in front
+  std::vector<Event> heap_;  // min-heap
 };
 
 }  // namespace vow::sim

@@ -11,7 +11,7 @@ namespace {
 
 using ::testing::ElementsAre;
 
-TEST(EventQueue, EventsHappenInTheOrderOfTheirTimes) {
+TEST(EventQueue, RunsEventsInTimeOrder) {
   EventQueue clock;
   std::vector<Time> seen;
   for (const Time when : {30, 10, 20}) clock.at(when, [&] { seen.push_back(clock.now()); });
@@ -21,7 +21,7 @@ TEST(EventQueue, EventsHappenInTheOrderOfTheirTimes) {
   EXPECT_EQ(clock.executed(), 3u);
 }
 
-TEST(EventQueue, EventsOfOneMomentHappenInTheOrderInWhichTheyWereAskedFor) {
+TEST(EventQueue, RunsSimultaneousEventsInSchedulingOrder) {
   EventQueue clock;
   std::string seen;
   for (const char each : {'a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'})
@@ -30,7 +30,7 @@ TEST(EventQueue, EventsOfOneMomentHappenInTheOrderInWhichTheyWereAskedFor) {
   EXPECT_EQ(seen, "abcdefgh");
 }
 
-TEST(EventQueue, WhatAnEventAsksForHappensToo) {
+TEST(EventQueue, RunsEventsScheduledByEvents) {
   EventQueue clock;
   std::vector<Time> seen;
   clock.after(1, [&] { clock.after(2, [&] { seen.push_back(clock.now()); }); });
@@ -38,7 +38,7 @@ TEST(EventQueue, WhatAnEventAsksForHappensToo) {
   EXPECT_THAT(seen, ElementsAre(3));
 }
 
-TEST(EventQueue, WhatLiesBeyondTheMomentWaits) {
+TEST(EventQueue, LeavesLaterEventsPending) {
   EventQueue clock;
   bool happened = false;
   clock.at(11, [&] { happened = true; });
@@ -49,10 +49,10 @@ TEST(EventQueue, WhatLiesBeyondTheMomentWaits) {
   EXPECT_TRUE(happened);
 }
 
-TEST(EventQueueDeathTest, NothingHappensInThePast) {
+TEST(EventQueueDeathTest, RejectsEventInThePast) {
   EventQueue clock;
   clock.run_until(10);
-  EXPECT_DEATH(clock.at(9, [] {}), "an event at 9 was asked for at 10");
+  EXPECT_DEATH(clock.at(9, [] {}), "cannot schedule an event at 9: the time is already 10");
 }
 
 }  // namespace

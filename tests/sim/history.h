@@ -1,4 +1,4 @@
-// What the clients asked of the registers, and what they were told.
+// The history of client operations on the registers, with their results.
 #pragma once
 
 #include <cstdint>
@@ -8,7 +8,7 @@
 namespace vow::sim {
 
 using Key = std::uint32_t;
-// 0: never written. All other values are written by at most one operation of a run.
+// 0 means never written. Every other value is written by at most one operation in a run.
 using Value = std::uint64_t;
 
 enum class OperationKind : std::uint8_t { put, get, cas };
@@ -16,37 +16,37 @@ enum class OperationKind : std::uint8_t { put, get, cas };
 struct Operation {
   OperationKind kind = OperationKind::get;
   Key key = 0;
-  Value expected = 0;  // cas
-  Value value = 0;     // put, cas: the new one; get: the one that was read
-  // What a cas answered. It tells what it found, so that a write which nobody saw cannot explain a failed
+  Value expected = 0;  // cas only
+  Value value = 0;     // put and cas: the new value; get: the value read
+  // The result of a cas. It includes the value found, so that an unobserved write cannot explain a failed
   // swap.
   bool swapped = false;
   Value found = 0;
 };
 
 enum class Ending : std::uint8_t {
-  open,  // not answered yet, which for a checker is the same as unknown
+  open,  // no response yet; the checker treats it as unknown
   done,
-  failed,   // certainly not happened
-  unknown,  // happened, happens any time later, or never
+  failed,   // definitely had no effect
+  unknown,  // may take effect at any later time, or never
 };
 
 struct Recorded {
   Operation operation;
   std::uint64_t client = 0;
-  std::uint64_t invoked = 0;   // positions in the order of all invocations and answers
-  std::uint64_t answered = 0;  // if done
+  std::uint64_t invoked = 0;   // position in the sequence of all invocations and responses
+  std::uint64_t answered = 0;  // likewise; set only if done
   Ending ending = Ending::open;
 };
 
-// Invocations and answers are numbered in the order in which they happen: that order is all that
-// linearizability speaks of.
+// A log of operations. Invocations and responses are numbered in real-time order, which is all that
+// linearizability depends on.
 class History {
  public:
   using Id = std::size_t;
 
   Id invoke(std::uint64_t client, const Operation& operation);
-  // `answer`: the operation with what it returned filled in.
+  // Completes an operation. `result` is the operation with its return values filled in.
   void done(Id id, const Operation& answer);
   void failed(Id id) { operations_[id].ending = Ending::failed; }
   void unknown(Id id) { operations_[id].ending = Ending::unknown; }

@@ -27,14 +27,14 @@ Host::Host(Surroundings around, NodeId id, Promised& promised, Random random)
 
 void Host::format(const raft::Configuration& configuration, bool founds) {
   const auto formatted = log_medium_->format({host_cell, id_});
-  VOW_CHECK(formatted.ok(), "a new log cannot be created: {}", formatted.error().what);
+  VOW_CHECK(formatted.ok(), "cannot create the log: {}", formatted.error().what);
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
-  VOW_CHECK(snapshots.ok(), "a new snapshot store cannot be opened: {}", snapshots.error().what);
+  VOW_CHECK(snapshots.ok(), "cannot open the snapshot store: {}", snapshots.error().what);
   const auto beginning = around_.programs.make_beginning(founds);
   const auto begun = node::bootstrap(**snapshots, beginning->machine(), configuration);
-  VOW_CHECK(begun.ok(), "a new disk cannot be given its beginning: {}", begun.error().what);
+  VOW_CHECK(begun.ok(), "cannot bootstrap the disk: {}", begun.error().what);
   const auto first = (*snapshots)->latest();
-  VOW_CHECK(first.ok() && first->has_value(), "a new disk has no snapshot");
+  VOW_CHECK(first.ok() && first->has_value(), "the bootstrapped disk has no snapshot");
   beginning_ = (*first)->id.at;
 }
 
@@ -42,8 +42,8 @@ Host::Start Host::start() {
   VOW_CHECK(state_ == State::down, "node {} is not down", id_.value());
   const Start result = boot();
   if (result != Start::done) {
-    world_.trace.line("node {} does not start: {}", id_.value(),
-                      result == Start::later ? "later" : "refused");
+    world_.trace.line("node {} failed to start: {}", id_.value(),
+                      result == Start::later ? "transient error" : "corrupt disk");
     end_process();
     log_medium_->crash(Crash::process);
     snapshot_disk_->crash_process();
@@ -76,8 +76,8 @@ Host::Start Host::boot() {
   if (lost_unnoticed(*found)) return Start::refused;
   if (!keeps_promise(*found)) {
     throw Violation(
-        "a log holds exactly what was acknowledged, and a batch that was cut off wholly or not at all",
-        fmt::format("node {} found {}; it had promised {}, with {} writes in doubt", id_.value(),
+        "a log holds exactly the acknowledged writes, and an interrupted batch is atomic",
+        fmt::format("node {} found {}; expected {}, with {} writes in doubt", id_.value(),
                     describe(*found), describe(promised_.durable), promised_.doubtful.size()));
   }
   promised_ = {*std::move(found), {}};
@@ -91,7 +91,7 @@ Host::Start Host::boot() {
   auto restored = node::recover(*log_, *snapshots_, *machine_);
   if (!restored) return consequence(restored.error());
   if (restored->snapshot.index < promised_snapshot_) {
-    throw Violation("an installed snapshot stays",
+    throw Violation("an installed snapshot is durable",
                     fmt::format("node {} found a snapshot at {} after one at {} was installed", id_.value(),
                                 restored->snapshot.index.value(), promised_snapshot_.value()));
   }
@@ -119,7 +119,7 @@ ObservedMachine::Observers Host::observers() {
   return {applying, applied_to};
 }
 
-// The node first: whoever waits for an answer of it lives on.
+// Destroys the process in dependency order. Clients that wait for its responses outlive it.
 void Host::end_process() {
   program_.reset();
   node_.reset();
@@ -142,8 +142,8 @@ bool Host::keeps_promise(const LogImage& found) {
   return true;
 }
 
-// After a power loss no local file tells a flipped bit in the last commits from writes that were cut off
-// (docs/formats/log.md). Others have what is missing; here, an operator replaces the node.
+// After a power loss, a flipped bit in the last commits is indistinguishable from a torn write
+// (docs/formats/log.md). Other nodes have the missing entries; the simulated operator replaces this one.
 bool Host::lost_unnoticed(const LogImage& found) const {
   const LogImage& promised = promised_.durable;
   if (!tainted_ || last_crash_ != Crash::power || found == promised) return false;
@@ -152,13 +152,13 @@ bool Host::lost_unnoticed(const LogImage& found) const {
                      [&](const storage::Entry& entry) { return promised.holds(entry.position()); });
 }
 
-// A bit may have flipped in the very number that says how to read the rest.
+// The flipped bit may be in the format version.
 bool Host::is_explained_by_damage(const storage::Error& error) const {
   const bool refused = error.fault == storage::Fault::damaged || error.fault == storage::Fault::wrong_version;
   return tainted_ && refused;
 }
 
-// What an error at the start means, given what was done to the disk.
+// Classifies a startup error. Throws Violation if the injected faults do not explain it.
 Host::Start Host::consequence(const storage::Error& error) {
   world_.trace.line("node {}: {}", id_.value(), error.what);
   if (is_explained_by_damage(error)) {
@@ -167,8 +167,8 @@ Host::Start Host::consequence(const storage::Error& error) {
   }
   const bool may_pass = error.fault == storage::Fault::failed || error.fault == storage::Fault::no_space;
   if (may_pass || reads_fail_) return Start::later;
-  throw Violation("a disk that nobody damaged is not refused",
-                  fmt::format("node {} does not start: {}", id_.value(), error.what));
+  throw Violation("an undamaged disk is never rejected as corrupt",
+                  fmt::format("node {} failed to start: {}", id_.value(), error.what));
 }
 
 void Host::crash(Crash how) {
@@ -213,7 +213,7 @@ void Host::pause() {
 
 void Host::resume() {
   if (state_ != State::paused) return;
-  world_.trace.line("node {} goes on", id_.value());
+  world_.trace.line("node {} resumes", id_.value());
   state_ = State::running;
   std::deque<std::function<void(node::Node&)>> held = std::exchange(held_, {});
   for (const auto& each : held) feed(each);
@@ -228,11 +228,11 @@ void Host::lose() {
 
 void Host::send(node::PeerMessage message) { around_.network.send(message); }
 
-// All nodes here are correct; at most they do not know each other yet.
+// All simulated nodes are correct, so the only valid reason to reject a message is an unknown sender.
 void Host::refused(NodeId from, raft::Objection why) {
   if (why == raft::Objection::stranger) return world_.happened(Rare::stranger_refused);
-  throw Violation("no member says what another must refuse",
-                  fmt::format("node {} did not take a message from node {}: {}", id_.value(), from.value(),
+  throw Violation("members never send invalid messages",
+                  fmt::format("node {} rejected a message from node {}: {}", id_.value(), from.value(),
                               to_string(why)));
 }
 
@@ -243,7 +243,7 @@ void Host::set_slowness(std::uint64_t factor) {
 
 void Host::set_disk_hangs(bool hangs) {
   if (disk_hangs_ != hangs)
-    world_.trace.line("node {}'s disk {}", id_.value(), hangs ? "hangs" : "answers again");
+    world_.trace.line("node {}'s disk {}", id_.value(), hangs ? "hangs" : "recovers");
   disk_hangs_ = hangs;
   if (disk_) disk_->set_hangs(hangs);
 }

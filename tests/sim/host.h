@@ -1,14 +1,14 @@
-// A computer with a node on it: its disks, which outlive its processes, and at most one process.
+// A simulated machine: disks that outlive processes, and at most one node process.
 //
-//            start                 pause
-//   down ────────────▶ running ◀────────────▶ paused
-//    ▲ ◀──────────────────│       resume         │
-//    │   crash, disk failed                      │
-//    └───────────────────────────────────────────┘
-//    └──▶ lost   its disk is gone, or refused as damaged: this node never comes back
+//             start                 pause
+//    down ────────────▶ running ◀────────────▶ paused
+//     ▲ ◀──────────────────│       resume         │
+//     │   crash, disk failed                      │
+//     └───────────────────────────────────────────┘
+//     └──▶ lost   the disk is wiped or corrupt; the node never returns
 //
-// A process is fed by events; each of them leads to a turn, a little later, in which all that came meanwhile
-// is done together. A paused process gets nothing until it goes on, and then everything.
+// Each input schedules a loop iteration shortly afterwards, which processes all inputs received until then.
+// Inputs to a paused process are queued until it resumes.
 #pragma once
 
 #include <deque>
@@ -33,63 +33,63 @@ class Host final : private node::Transport {
   enum class State : std::uint8_t { down, running, paused, lost };
   enum class Start : std::uint8_t {
     done,
-    later,    // it could not read or write its disk now
-    refused,  // its disk is damaged
+    later,    // a transient disk error
+    refused,  // the disk is corrupt
   };
-  // What the hosts of a run share.
+  // Objects shared by all hosts of a run.
   struct Surroundings {
     World& world;
     Network& network;
     SafetyChecker& checker;
     Programs& programs;
   };
-  // Called when the node has stopped by itself.
+  // Called when the node has stopped itself.
   using Stopped = std::function<void(const storage::Error& why)>;
 
   Host(Surroundings around, NodeId id, Promised& promised, Random random);
 
-  // A new disk. With `founds` it is one of the cell's first.
+  // Initializes a new disk.
   void format(const raft::Configuration& configuration, bool founds);
   [[nodiscard]] Start start();
-  // In the middle of what the disk is doing, if it is doing something and chance will have it.
+  // Crashes the process, possibly in the middle of a disk operation in flight.
   void crash(Crash how);
   void pause();
   void resume();
-  // Its disk is gone.
+  // Destroys the disk.
   void lose();
   void on_stopped(Stopped stopped) { stopped_ = std::move(stopped); }
 
-  // Hands something to the process, at once or when it goes on. False if there is none.
+  // Runs `action` in the process, immediately or when it resumes. Returns false if there is no process.
   bool call(std::function<void(node::Node&)> what);
 
-  // In percent of a true one.
+  // Sets the tick rate, in percent of the nominal rate.
   void set_clock_speed(std::uint64_t percent) { clock_percent_ = percent; }
   void jump_clock(std::uint32_t ticks);
   [[nodiscard]] MachineClock& clock() { return clock_; }
   void set_slowness(std::uint64_t factor);
-  // No call of its disks returns, and none fails. Nor does a process start.
+  // Makes disk operations block without failing, and prevents the process from starting.
   void set_disk_hangs(bool hangs);
   [[nodiscard]] LogMedium& log_medium() { return *log_medium_; }
   [[nodiscard]] testing::FaultyDisk& snapshot_disk() { return *snapshot_disk_; }
-  // No more trouble with disks and clocks.
+  // Ends all disk and clock faults.
   void heal();
   bool flip_bit();
   void set_reads_fail();
 
   [[nodiscard]] NodeId id() const { return id_; }
-  // Where its disk's first snapshot stands.
+  // Returns the position of the initial snapshot.
   [[nodiscard]] storage::LogPosition beginning() const { return beginning_; }
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_alive() const { return state_ == State::running || state_ == State::paused; }
-  // A bit has flipped: it may refuse to start, or stop, at any time.
+  // Returns true if a bit was flipped, after which the node may stop or fail to start at any time.
   [[nodiscard]] bool is_tainted() const { return tainted_; }
-  // Whether this is how it would refuse files of which a bit has flipped.
+  // Returns true if a flipped bit can explain `error`.
   [[nodiscard]] bool is_explained_by_damage(const storage::Error& error) const;
   [[nodiscard]] const node::Node* node() const { return node_.get(); }
   [[nodiscard]] Program& program() { return *program_; }
   [[nodiscard]] bool leads() const;
   [[nodiscard]] bool is_at_snapshot() const { return disk_ && disk_->is_at_snapshot(); }
-  // In the middle of a snapshot that comes in several pieces.
+  // Returns true while a multi-chunk snapshot is being received.
   [[nodiscard]] bool is_receiving() const { return receiving_; }
   [[nodiscard]] std::uint64_t disk_faults() const;
   [[nodiscard]] Time born() const { return born_; }
@@ -143,8 +143,8 @@ class Host final : private node::Transport {
   bool turn_scheduled_ = false;
   std::uint64_t looks_ = 0;
   bool log_refused_ = false;
-  std::deque<std::function<void(node::Node&)>> held_;                  // while paused
-  std::optional<std::pair<std::uint64_t, std::uint64_t>> last_chunk_;  // digest, and life
+  std::deque<std::function<void(node::Node&)>> held_;                  // inputs queued while paused
+  std::optional<std::pair<std::uint64_t, std::uint64_t>> last_chunk_;  // digest and generation
   bool receiving_ = false;
 };
 

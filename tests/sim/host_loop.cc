@@ -1,4 +1,4 @@
-// What a process of a host does while it runs: it is fed, takes turns, and is looked at.
+// The event loop of a host's process: inputs, iterations, and the checks after each.
 #include <algorithm>
 #include <utility>
 
@@ -8,7 +8,7 @@ namespace vow::sim {
 namespace {
 
 constexpr std::size_t held_max = 10'000;
-// A program's invariants take long to look through: this often is enough to come close to what broke them.
+// Checking a program's invariants is slow. This interval still localizes a violation well enough.
 constexpr std::uint64_t looks_between_checks = 16;
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Passes everything on to a log store, and keeps the image of what the store has thereby promised to hold.
+// A LogStore decorator that mirrors acknowledged writes in a LogImage.
 #pragma once
 
 #include <span>
@@ -10,10 +10,10 @@
 
 namespace vow::sim {
 
-// What a node's log must hold when it is opened next.
+// The contents that a node's log must have when it is next opened.
 struct Promised {
   LogImage durable;
-  // A batch that was neither acknowledged nor refused: all of it is there, or nothing.
+  // A batch that was neither acknowledged nor rejected. It must survive completely or not at all.
   std::vector<storage::LogWrite> doubtful;
 };
 

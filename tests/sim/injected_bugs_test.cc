@@ -1,5 +1,5 @@
-// The test of the tests: with each planted bug switched on, some checker fires within a few hundred seeds;
-// with none, none does.
+// Checks that each injected bug is detected within a few hundred seeds, and that no checker fires without
+// one.
 #include <algorithm>
 #include <map>
 #include <ostream>
@@ -28,15 +28,15 @@ std::vector<Job> seeds(std::uint64_t first, std::uint64_t count, std::optional<K
   return jobs;
 }
 
-// Those that runs of whole cells must catch.
+// Returns the bugs that the simulator must detect.
 std::vector<Plant> plants_here() {
   std::vector<Plant> here(plants().begin(), plants().end());
   std::erase_if(here, [](const Plant& plant) { return plant.catcher == Plant::Catcher::others; });
   return here;
 }
 
-// For bugs that few seeds show: which of the seeds caught it last. The search begins there and goes through all the
-// others too, so a number that is out of date only costs time; the test then prints a better one.
+// Returns the offset of the seed that last detected a rarely triggered bug. The search starts there and wraps
+// around, so a stale offset only costs time; the test then prints a better one.
 std::uint64_t search_begins_at(std::string_view plant) {
   static const std::map<std::string_view, std::uint64_t> caught_by{
       {"change_before_own_entry", 23},
@@ -56,12 +56,12 @@ std::uint64_t search_begins_at(std::string_view plant) {
   return caught_by.contains(plant) ? caught_by.at(plant) : 0;
 }
 
-class Planted : public ::testing::TestWithParam<Plant> {
+class InjectedBugTest : public ::testing::TestWithParam<Plant> {
  protected:
-  ~Planted() override { bugs::active = nullptr; }
+  ~InjectedBugTest() override { bugs::active = nullptr; }
 };
 
-TEST_P(Planted, IsCaught) {
+TEST_P(InjectedBugTest, IsDetected) {
   bugs::active = GetParam().name;
   std::uint64_t tried = 0;
   bool caught = false;
@@ -73,16 +73,16 @@ TEST_P(Planted, IsCaught) {
     ++tried;
     caught = caught || result.failed;
     if (caught && tried > 15)
-      fmt::print("caught late; search_begins_at() should say {}\n", result.seed - first);
+      fmt::print("detected late; seed_offset() should return {}\n", result.seed - first);
     return !caught;
   });
-  EXPECT_TRUE(caught) << "not within " << tried << " seeds: " << GetParam().words;
+  EXPECT_TRUE(caught) << "not detected within " << tried << " seeds: " << GetParam().words;
 }
 
-INSTANTIATE_TEST_SUITE_P(Plants, Planted, ::testing::ValuesIn(plants_here()),
+INSTANTIATE_TEST_SUITE_P(Catalog, InjectedBugTest, ::testing::ValuesIn(plants_here()),
                          [](const auto& each) { return std::string(each.param.name); });
 
-TEST(PlantedNone, WithoutABugSwitchedOnNothingIsCaught) {
+TEST(InjectedBugs, NoViolationWhenDisabled) {
   run_jobs(seeds(2'000'000, 60, std::nullopt), runner, [&](const RunResult& result, const Restrictions&) {
     EXPECT_FALSE(result.failed) << "seed " << result.seed << ": " << result.check << ": " << result.what;
     return true;

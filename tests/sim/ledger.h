@@ -1,5 +1,5 @@
-// Every try of every command, and what became of it. A client is told the truth: what was refused is nowhere
-// in the log, what was done is there where the answer said, and nothing is there twice.
+// Tracks every attempt of every command and checks its response: a rejected command is not in the log, a
+// successful one is at the reported position, and none appears twice.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@ class Ledger {
   [[nodiscard]] std::uint64_t begin() { return next_++; }
   void refused(std::uint64_t attempt);
   void done(std::uint64_t attempt, storage::LogPosition at);
-  // Found in the log, on any replica.
+  // Records that some replica applied the attempt.
   void applied(std::uint64_t attempt, storage::LogPosition at);
   [[nodiscard]] bool was_applied(std::uint64_t attempt) const { return places_.contains(attempt); }
 

@@ -10,7 +10,7 @@ namespace {
 constexpr storage::LogPosition here{Index(5), Term(2)};
 constexpr storage::LogPosition there{Index(6), Term(2)};
 
-TEST(Ledger, EveryReplicaMayApplyACommandAtItsPlace) {
+TEST(Ledger, AllowsEveryReplicaToApply) {
   Ledger ledger;
   const auto attempt = ledger.begin();
   ledger.applied(attempt, here);
@@ -19,14 +19,14 @@ TEST(Ledger, EveryReplicaMayApplyACommandAtItsPlace) {
   EXPECT_TRUE(ledger.was_applied(attempt));
 }
 
-TEST(Ledger, ACommandAtTwoPlacesIsAViolation) {
+TEST(Ledger, DetectsCommandAtTwoPositions) {
   Ledger ledger;
   const auto attempt = ledger.begin();
   ledger.applied(attempt, here);
   EXPECT_THROW(ledger.applied(attempt, there), Violation);
 }
 
-TEST(Ledger, ARefusedCommandInTheLogIsAViolationWhicheverComesFirst) {
+TEST(Ledger, DetectsRejectedCommandInLog) {
   Ledger early, late;
   const auto first = early.begin(), second = late.begin();
   early.refused(first);
@@ -35,7 +35,7 @@ TEST(Ledger, ARefusedCommandInTheLogIsAViolationWhicheverComesFirst) {
   EXPECT_THROW(late.refused(second), Violation);
 }
 
-TEST(Ledger, DoneMeansAppliedWhereTheAnswerSays) {
+TEST(Ledger, RequiresSuccessAtReportedPosition) {
   Ledger ledger;
   const auto attempt = ledger.begin();
   EXPECT_THROW(ledger.done(attempt, here), Violation);
@@ -43,7 +43,7 @@ TEST(Ledger, DoneMeansAppliedWhereTheAnswerSays) {
   EXPECT_THROW(ledger.done(attempt, there), Violation);
 }
 
-TEST(Ledger, ACommandThatNobodySentIsAViolation) {
+TEST(Ledger, DetectsUnproposedCommand) {
   Ledger ledger;
   EXPECT_THROW(ledger.applied(1, here), Violation);
 }

@@ -16,7 +16,7 @@ constexpr std::uint64_t never = std::numeric_limits<std::uint64_t>::max();
 
 bool is_unknown(const Recorded& r) { return r.ending == Ending::unknown || r.ending == Ending::open; }
 
-// The values that some answer, or some swap that may have happened, depends on.
+// Returns the values on which some response or possible swap depends.
 std::set<Value> observed_values(const std::vector<Recorded>& operations) {
   std::set<Value> seen;
   for (const Recorded& r : operations) {
@@ -42,7 +42,7 @@ std::vector<Recorded> relevant(const std::vector<Recorded>& operations) {
   return kept;
 }
 
-// What the register holds after `operation`, if its answer fits.
+// Applies the operation to `value`. Returns false if its result is inconsistent with that value.
 bool step(const Recorded& r, Value& value) {
   const Operation& op = r.operation;
   switch (op.kind) {
@@ -53,7 +53,7 @@ bool step(const Recorded& r, Value& value) {
       return op.value == value;
     case OperationKind::cas:
       if (is_unknown(r)) {
-        // One that finds another value changes nothing: as if it never happened.
+        // A swap that finds another value has no effect, which is the same as never running.
         if (op.expected != value) return false;
       } else if (op.found != value || op.swapped != (op.expected == value)) {
         return false;
@@ -113,7 +113,7 @@ class Search {
     std::size_t first_before;
   };
 
-  // The first operation from `next` on that may come now, and leads to where the search has not been.
+  // Returns the first operation from `next` on that can be linearized now and leads to an unvisited state.
   std::optional<std::size_t> candidate(std::size_t next, Value value) {
     std::uint64_t earliest_answer = never;
     for (std::size_t i = first_; i < operations_.size(); ++i) {
@@ -146,10 +146,10 @@ class Search {
 
   std::vector<Recorded> operations_;
   std::vector<bool> done_;
-  std::size_t first_ = 0;  // all operations before it are done
-  std::size_t owed_ = 0;   // answered operations that are not done
+  std::size_t first_ = 0;  // all earlier operations are linearized
+  std::size_t owed_ = 0;   // completed operations that are not linearized yet
   std::vector<std::uint64_t> marks_;
-  std::uint64_t mark_ = 0;                            // of the set of operations that are done
+  std::uint64_t mark_ = 0;                            // XOR of the hashes of the linearized operations
   std::unordered_set<Visited, VisitedHash> visited_;  // never iterated
   std::uint64_t steps_ = 0;
 };

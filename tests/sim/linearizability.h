@@ -1,10 +1,10 @@
-// Is there an order of a register's operations that respects time and explains every answer?
+// Linearizability checker for the history of one register.
 //
-// The search is Wing and Gong's with Lowe's memory of visited states: of the operations that began before the
-// first outstanding answer, try one that fits the register's value, and go on; a set of operations together
-// with a value is tried once. An unknown operation never has to be answered, and may take effect at any
-// moment after its invocation. Unknown writes whose value nobody ever saw are left out beforehand: put last,
-// or never, they fit any order.
+// Uses the search of Wing and Gong with Lowe's memoization: among the operations invoked before the earliest
+// outstanding response, pick one that is consistent with the register's value and continue. Each pair of
+// linearized set and value is tried once. An operation with an unknown result may take effect at any time
+// after its invocation, or never. Unknown writes whose value was never observed are removed first, because
+// they fit any order.
 #pragma once
 
 #include <cstdint>
@@ -17,10 +17,10 @@ namespace vow::sim {
 enum class Verdict : std::uint8_t {
   linearizable,
   broken,
-  inconclusive,  // the search took more steps than allowed
+  inconclusive,  // the step limit was reached
 };
 
-// The operations of one key, in the order of their invocation.
+// Checks the operations on one key, which must be in invocation order.
 [[nodiscard]] Verdict check_linearizable(const std::vector<Recorded>& operations,
                                          std::uint64_t steps_max = 20'000'000);
 

@@ -5,7 +5,7 @@
 namespace vow::sim {
 namespace {
 
-// A history of one register, written down in the order of its invocations and answers.
+// A builder for the history of one register.
 class Register {
  public:
   History::Id put(Value value) { return history_.invoke(1, {OperationKind::put, 0, 0, value, false, 0}); }
@@ -35,23 +35,23 @@ class Register {
   History history_;
 };
 
-TEST(Linearizability, NothingAskedIsNothingBroken) { EXPECT_EQ(Register().verdict(), Verdict::linearizable); }
+TEST(Linearizability, AcceptsEmptyHistory) { EXPECT_EQ(Register().verdict(), Verdict::linearizable); }
 
-TEST(Linearizability, AReadSeesTheWriteBeforeIt) {
+TEST(Linearizability, AcceptsReadAfterWrite) {
   Register r;
   r.done(r.put(1));
   r.reads(r.get(), 1);
   EXPECT_EQ(r.verdict(), Verdict::linearizable);
 }
 
-TEST(Linearizability, AReadThatMissesAFinishedWriteIsStale) {
+TEST(Linearizability, DetectsStaleRead) {
   Register r;
   r.done(r.put(1));
   r.reads(r.get(), 0);
   EXPECT_EQ(r.verdict(), Verdict::broken);
 }
 
-TEST(Linearizability, AReadBesideAWriteMaySeeItOrNot) {
+TEST(Linearizability, ConcurrentReadMaySeeEitherValue) {
   for (const Value seen : {Value{0}, Value{1}}) {
     Register r;
     const auto write = r.put(1);
@@ -61,7 +61,7 @@ TEST(Linearizability, AReadBesideAWriteMaySeeItOrNot) {
   }
 }
 
-TEST(Linearizability, OnceSeenAWriteStaysSeen) {
+TEST(Linearizability, DetectsNonMonotonicReads) {
   Register r;
   const auto write = r.put(1);
   r.reads(r.get(), 1);
@@ -70,7 +70,7 @@ TEST(Linearizability, OnceSeenAWriteStaysSeen) {
   EXPECT_EQ(r.verdict(), Verdict::broken);
 }
 
-TEST(Linearizability, WritesSideBySideHaveOneOrderForAllReaders) {
+TEST(Linearizability, ConcurrentWritesHaveOneOrder) {
   Register r;
   const auto one = r.put(1), two = r.put(2);
   r.done(one);
@@ -80,7 +80,7 @@ TEST(Linearizability, WritesSideBySideHaveOneOrderForAllReaders) {
   EXPECT_EQ(r.verdict(), Verdict::broken);
 }
 
-TEST(Linearizability, AnUnknownWriteMayTakeEffectMuchLater) {
+TEST(Linearizability, UnknownWriteMayTakeEffectLate) {
   Register r;
   r.unknown(r.put(1));
   r.done(r.put(2));
@@ -89,7 +89,7 @@ TEST(Linearizability, AnUnknownWriteMayTakeEffectMuchLater) {
   EXPECT_EQ(r.verdict(), Verdict::linearizable);
 }
 
-TEST(Linearizability, AnUnknownWriteTakesEffectOnce) {
+TEST(Linearizability, UnknownWriteTakesEffectOnce) {
   Register r;
   r.unknown(r.put(1));
   r.reads(r.get(), 1);
@@ -98,14 +98,14 @@ TEST(Linearizability, AnUnknownWriteTakesEffectOnce) {
   EXPECT_EQ(r.verdict(), Verdict::broken);
 }
 
-TEST(Linearizability, AnUnknownWriteCannotBeSeenBeforeItWasAsked) {
+TEST(Linearizability, UnknownWriteIsInvisibleBeforeInvocation) {
   Register r;
   r.reads(r.get(), 1);
   r.unknown(r.put(1));
   EXPECT_EQ(r.verdict(), Verdict::broken);
 }
 
-TEST(Linearizability, AnUnansweredWriteCountsAsUnknown) {
+TEST(Linearizability, PendingWriteCountsAsUnknown) {
   Register seen, unseen;
   (void)seen.put(1);
   seen.reads(seen.get(), 1);
@@ -115,14 +115,14 @@ TEST(Linearizability, AnUnansweredWriteCountsAsUnknown) {
   EXPECT_EQ(unseen.verdict(), Verdict::linearizable);
 }
 
-TEST(Linearizability, AFailedWriteIsNeverSeen) {
+TEST(Linearizability, FailedWriteIsNeverVisible) {
   Register r;
   r.failed(r.put(1));
   r.reads(r.get(), 1);
   EXPECT_EQ(r.verdict(), Verdict::broken);
 }
 
-TEST(Linearizability, ASwapHappensOnlyOnTheValueItExpects) {
+TEST(Linearizability, CasSwapsOnlyExpectedValue) {
   Register good, blind, unmoved;
   good.done(good.put(1));
   good.finds(good.cas(1, 2), 1);
@@ -139,7 +139,7 @@ TEST(Linearizability, ASwapHappensOnlyOnTheValueItExpects) {
   EXPECT_EQ(unmoved.verdict(), Verdict::broken);
 }
 
-TEST(Linearizability, OfTwoSwapsOnOneValueOneWins) {
+TEST(Linearizability, OnlyOneConcurrentCasWins) {
   Register r;
   const auto one = r.cas(0, 1), two = r.cas(0, 2);
   r.finds(one, 0);
@@ -147,29 +147,29 @@ TEST(Linearizability, OfTwoSwapsOnOneValueOneWins) {
   EXPECT_EQ(r.verdict(), Verdict::broken);
 }
 
-TEST(Linearizability, AFailedSwapTellsOfAnUnknownWrite) {
+TEST(Linearizability, FailedCasObservesUnknownWrite) {
   Register r;
   r.unknown(r.put(5));
   r.finds(r.cas(0, 1), 5);
   r.reads(r.get(), 0);
-  EXPECT_EQ(r.verdict(), Verdict::broken) << "what the swap found cannot have vanished";
+  EXPECT_EQ(r.verdict(), Verdict::broken) << "the value that the swap found cannot disappear";
 }
 
-TEST(Linearizability, AnUnknownWriteMayBeKnownFromAFailedSwapAlone) {
+TEST(Linearizability, UnknownWriteMayBeObservedOnlyByFailedCas) {
   Register r;
   r.unknown(r.put(5));
   r.finds(r.cas(0, 1), 5);
   EXPECT_EQ(r.verdict(), Verdict::linearizable);
 }
 
-TEST(Linearizability, ASwapThatFoundWhatItExpectedHasSwapped) {
+TEST(Linearizability, CasMustSwapOnMatch) {
   Register r;
   const auto swap = r.cas(0, 1);
   r.answers(swap, {OperationKind::cas, 0, 0, 1, false, 0});
   EXPECT_EQ(r.verdict(), Verdict::broken);
 }
 
-TEST(Linearizability, UnknownWritesThatNobodySawCostNothing) {
+TEST(Linearizability, PrunesUnobservedUnknownWrites) {
   Register r;
   for (Value value = 1; value <= 40; ++value) r.unknown(r.put(value));
   r.done(r.put(100));
@@ -177,7 +177,7 @@ TEST(Linearizability, UnknownWritesThatNobodySawCostNothing) {
   EXPECT_EQ(r.verdict_within(1'000), Verdict::broken);
 }
 
-TEST(Linearizability, AnUnknownSwapMayComeBetween) {
+TEST(Linearizability, UnknownCasMayTakeEffectBetweenReads) {
   Register r;
   r.done(r.put(1));
   r.unknown(r.cas(1, 2));
@@ -186,7 +186,7 @@ TEST(Linearizability, AnUnknownSwapMayComeBetween) {
   EXPECT_EQ(r.verdict(), Verdict::linearizable);
 }
 
-TEST(Linearizability, ManyClientsAtOnceAreNoTrouble) {
+TEST(Linearizability, HandlesManyConcurrentClients) {
   Register r;
   Value value = 0;
   for (int round = 0; round < 100; ++round) {
@@ -199,7 +199,7 @@ TEST(Linearizability, ManyClientsAtOnceAreNoTrouble) {
   EXPECT_EQ(r.verdict(), Verdict::linearizable);
 }
 
-TEST(Linearizability, ASearchThatIsCutShortSaysSo) {
+TEST(Linearizability, IsInconclusiveAtStepLimit) {
   Register r;
   for (Value value = 1; value <= 12; ++value) r.done(r.put(value));
   EXPECT_EQ(r.verdict_within(3), Verdict::inconclusive);

@@ -1,5 +1,5 @@
-// What a node's log must hold: the model of its durable content, kept by the simulator from what was
-// acknowledged. It outlives processes and disks, so that checkers can ask who held what.
+// A model of a node's durable log, built from acknowledged writes. It outlives processes and disks, so that
+// checkers can tell which node stored which entry.
 #pragma once
 
 #include <deque>
@@ -18,13 +18,13 @@ struct LogImage {
   [[nodiscard]] storage::LogPosition last() const {
     return entries.empty() ? base : entries.back().position();
   }
-  // Whether this entry, or a snapshot after it, is there.
+  // Returns true if the log contains the entry or a snapshot covers it.
   [[nodiscard]] bool holds(storage::LogPosition position) const;
   void carry_out(const storage::LogWrite& write);
   bool operator==(const LogImage&) const = default;
 };
 
-// Everything a store answers.
+// Reads the whole contents of a store.
 [[nodiscard]] storage::Result<LogImage> image_of(storage::LogStore& store);
 
 [[nodiscard]] std::string describe(const LogImage& image);

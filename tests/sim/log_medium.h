@@ -1,5 +1,5 @@
-// What of a node's log outlives its process, and how it can be made to fail. Two forms: the reference store
-// in memory, and SQLite on a faulty disk.
+// The storage under a node's log, with fault injection. Implemented by the in-memory reference store and by
+// SQLite on a faulty disk.
 #pragma once
 
 #include <memory>
@@ -17,19 +17,19 @@ class LogMedium {
   virtual ~LogMedium() = default;
 
   [[nodiscard]] virtual storage::Result<void> format(storage::Identity identity) = 0;
-  // A process opens the store, which stays valid until the next crash.
+  // Opens the store, which stays valid until the next crash.
   [[nodiscard]] virtual storage::Result<storage::LogStore*> open(storage::Identity identity) = 0;
   virtual void crash(Crash how) = 0;
 
-  // The write that comes next is cut off in its middle by a crash: it may be there or not.
+  // Interrupts the next write as a crash would, so that it may or may not persist.
   virtual void cut_next_write(Random& random) = 0;
   virtual void fail_next_write(Random& random) = 0;
   virtual void fail_next_sync(Random& random) = 0;
-  // Reads fail, or give less than there is, by chance until healed.
+  // Makes reads randomly fail or return short until heal().
   virtual void fail_reads() = 0;
   virtual void set_full(bool full) = 0;
   virtual void heal() = 0;
-  // Flips a bit of its files. False if it has none.
+  // Flips a random bit. Returns false if the medium has no files.
   virtual bool flip_bit(Random& random) = 0;
   [[nodiscard]] virtual std::uint64_t faults() const = 0;
 };
@@ -37,7 +37,7 @@ class LogMedium {
 [[nodiscard]] std::unique_ptr<LogMedium> memory_medium();
 [[nodiscard]] std::unique_ptr<LogMedium> sqlite_medium(Random random);
 
-// Flips one bit of one of the disk's files. False if they are all empty.
+// Flips a random bit in one of the disk's files. Returns false if all files are empty.
 bool flip_any_bit(testing::FaultyDisk& disk, Random& random);
 
 }  // namespace vow::sim

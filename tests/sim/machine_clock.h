@@ -1,5 +1,5 @@
-// The two clocks of one computer. The monotonic one never goes back, but runs a little too fast or too slow;
-// the wall clock goes along with true time, but for jumps by people and their programs.
+// The clocks of one machine. The monotonic clock drifts but never goes back; the wall clock follows true time
+// plus an offset that can jump.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@ namespace vow::sim {
 
 class MachineClock {
  public:
-  // `booted_ms`: what the monotonic clock shows now.
+  // `booted_ms` is the initial reading of the monotonic clock.
   MachineClock(const World& world, std::uint64_t booted_ms)
       : world_(world), monotonic_us_(booted_ms * 1000) {}
 
@@ -20,7 +20,7 @@ class MachineClock {
             .wall_ms = true_ms() + static_cast<std::uint64_t>(wall_ahead_ms_)};
   }
 
-  // In thousandths of a true one.
+  // Sets the rate of the monotonic clock, where 1000 is true time.
   void set_speed(std::uint64_t thousandths) {
     monotonic_us_ = monotonic_us() - world_.leapt;
     since_ = world_.clock.now();
@@ -28,7 +28,7 @@ class MachineClock {
   }
   void jump_monotonic(Time by) { monotonic_us_ += by; }
   void set_wall_ahead(std::int64_t ms) { wall_ahead_ms_ = ms; }
-  // As from a machine whose clocks are looked after; what was shown stays shown.
+  // Restores the true rate and wall time. The monotonic clock keeps its accumulated drift.
   void heal() {
     set_speed(1000);
     set_wall_ahead(0);
@@ -40,7 +40,7 @@ class MachineClock {
   [[nodiscard]] std::uint64_t true_ms() const {
     return beginning_ms + (world_.clock.now() + world_.leapt) / millisecond;
   }
-  // `leapt` only grows, for all clocks alike.
+  // World::skipped_time only grows, and applies to all clocks.
   [[nodiscard]] Time monotonic_us() const {
     return monotonic_us_ + (world_.clock.now() - since_) * speed_ / 1000 + world_.leapt;
   }

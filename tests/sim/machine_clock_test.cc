@@ -5,7 +5,7 @@
 namespace vow::sim {
 namespace {
 
-class TheMachineClock : public ::testing::Test {
+class MachineClockTest : public ::testing::Test {
  protected:
   void pass(Time time) { world.clock.run_until(world.clock.now() + time); }
 
@@ -13,7 +13,7 @@ class TheMachineClock : public ::testing::Test {
   MachineClock clock{world, 5'000};
 };
 
-TEST_F(TheMachineClock, GoesWithVirtualTime) {
+TEST_F(MachineClockTest, FollowsVirtualTime) {
   const txn::Moment before = clock.now();
   pass(3 * second);
   EXPECT_EQ(before.monotonic_ms, 5'000u);
@@ -21,7 +21,7 @@ TEST_F(TheMachineClock, GoesWithVirtualTime) {
   EXPECT_EQ(clock.now().wall_ms, before.wall_ms + 3'000);
 }
 
-TEST_F(TheMachineClock, DriftsInItsMonotonicTimeAlone) {
+TEST_F(MachineClockTest, DriftAffectsOnlyMonotonicTime) {
   const txn::Moment before = clock.now();
   clock.set_speed(1'030);
   pass(100 * second);
@@ -29,7 +29,7 @@ TEST_F(TheMachineClock, DriftsInItsMonotonicTimeAlone) {
   EXPECT_EQ(clock.now().wall_ms, before.wall_ms + 100'000);
 }
 
-TEST_F(TheMachineClock, NeverTakesMonotonicTimeBack) {
+TEST_F(MachineClockTest, MonotonicTimeNeverGoesBack) {
   clock.set_speed(1'030);
   pass(100 * second);
   const std::uint64_t shown = clock.now().monotonic_ms;
@@ -37,21 +37,21 @@ TEST_F(TheMachineClock, NeverTakesMonotonicTimeBack) {
   EXPECT_EQ(clock.now().monotonic_ms, shown);
 }
 
-TEST_F(TheMachineClock, JumpsInItsWallTimeAlone) {
+TEST_F(MachineClockTest, WallJumpAffectsOnlyWallTime) {
   const txn::Moment before = clock.now();
   clock.set_wall_ahead(-60'000);
   EXPECT_EQ(clock.now().wall_ms, before.wall_ms - 60'000);
   EXPECT_EQ(clock.now().monotonic_ms, before.monotonic_ms);
 }
 
-TEST_F(TheMachineClock, LeapsWithAllOthers) {
+TEST_F(MachineClockTest, FollowsGlobalTimeSkip) {
   const txn::Moment before = clock.now();
   clock.set_speed(970);
   world.leapt += 3'600 * second;
   EXPECT_EQ(clock.now().monotonic_ms, before.monotonic_ms + 3'600'000);
   EXPECT_EQ(clock.now().wall_ms, before.wall_ms + 3'600'000);
   clock.heal();
-  EXPECT_EQ(clock.now().monotonic_ms, before.monotonic_ms + 3'600'000) << "once";
+  EXPECT_EQ(clock.now().monotonic_ms, before.monotonic_ms + 3'600'000) << "the skip is counted once";
 }
 
 }  // namespace

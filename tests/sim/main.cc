@@ -1,4 +1,4 @@
-// vow_sim: see arguments.cc for what it can do, and docs/simulator.md for what it is.
+// vow_sim: see arguments.cc for the options and docs/simulator.md for an overview.
 #include <chrono>
 #include <cstdio>
 #include <fstream>
@@ -32,13 +32,13 @@ void finish(const Arguments& arguments, const std::string& json) {
 }
 
 void show_failure(const RunResult& result, const Restrictions& restrictions, const std::string& plant) {
-  fmt::print("seed {} FAILED: {}\n  {}\n  again: {} --seed {}{}\n", result.seed, result.check, result.what,
+  fmt::print("seed {} FAILED: {}\n  {}\n  reproduce: {} --seed {}{}\n", result.seed, result.check, result.what,
              plant.empty() ? "./dev sim" : "./dev sim --inject " + plant, result.seed,
              to_string(restrictions));
   std::fflush(stdout);
 }
 
-// A line now and then on stderr.
+// Periodic progress output on stderr.
 class Progress {
  public:
   explicit Progress(std::uint64_t total) : total_(total), interval_(isatty(2) ? 0.2 : 10.0) {}
@@ -104,7 +104,7 @@ int run_many(const Arguments& arguments) {
     first += arguments.seeds;
   };
   run();
-  // What happens in one seed of a hundred is missing in some runs. More seeds tell whether it can still happen.
+  // An event that occurs in 1% of seeds is sometimes absent by chance. Run more seeds before reporting it.
   const bool sees_rare = arguments.seeds >= seeds_for_sometimes && arguments.restrictions.is_empty();
   for (int more = 4; sees_rare && more > 0 && !report.sometimes().never_happened().empty(); --more) run();
   if (arguments.rare) {
@@ -114,7 +114,7 @@ int run_many(const Arguments& arguments) {
   bool blind = false;
   if (sees_rare) {
     for (const std::string& words : report.sometimes().never_happened()) {
-      fmt::print("never in {} seeds: {}\n", report.seeds(), words);
+      fmt::print("not covered in {} seeds: {}\n", report.seeds(), words);
       blind = true;
     }
   }
@@ -150,12 +150,12 @@ int run_plant(const Arguments& arguments) {
 int list_bugs() {
   for (const Plant& plant : plants()) {
     const bool elsewhere = plant.catcher == Plant::Catcher::others;
-    fmt::print("{:36} {}{}\n", plant.name, plant.words, elsewhere ? " (caught by other tests)" : "");
+    fmt::print("{:36} {}{}\n", plant.name, plant.words, elsewhere ? " (caught by other tests)" : " (detected by other tests)");
   }
   return 0;
 }
 
-// Looks for it where it shows.
+// Enables the bug, and selects the scenario that detects it unless one was given.
 bool plant_bug(Arguments& arguments) {
   for (const Plant& plant : plants()) {
     if (arguments.plant != plant.name) continue;
@@ -163,7 +163,7 @@ bool plant_bug(Arguments& arguments) {
     if (!arguments.restrictions.kind) arguments.restrictions.kind = plant.world();
     return true;
   }
-  fmt::print(stderr, "vow_sim: unknown bug '{}': see --list-bugs\n", arguments.plant);
+  fmt::print(stderr, "vow_sim: unknown injected bug '{}'; see --list-bugs\n", arguments.plant);
   return false;
 }
 

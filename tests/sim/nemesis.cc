@@ -42,7 +42,7 @@ void Nemesis::again(const Habit& habit) {
 
 void Nemesis::heal_all() {
   over_ = true;
-  world_.trace.line("all faults end");
+  world_.trace.line("all faults stop");
   network_.heal_all();
   for (Host* host : cluster_.hosts()) {
     host->heal();
@@ -87,7 +87,7 @@ void Nemesis::cut_for(const Cut& cut, Time duration) {
   std::string inside, outside;
   for (const NodeId node : cut.inside) inside += " " + to_string(node);
   for (const NodeId node : cut.outside) outside += " " + to_string(node);
-  world_.trace.line("cut:{} from{}{}{} for {} us", inside, outside.empty() ? " all others" : outside,
+  world_.trace.line("partition:{} from{}{}{} for {} us", inside, outside.empty() ? " all others" : outside,
                     cut.outward ? ", outward" : "", cut.inward ? ", inward" : "", duration);
   const std::uint64_t id = network_.cut(cut);
   world_.clock.after(duration, [this, id] { network_.heal(id); });
@@ -130,7 +130,7 @@ void Nemesis::crash() {
   if (Host* host = victim()) crash(*host, Crash::process);
 }
 
-// A transfer is short: hardly any other fault meets one.
+// Snapshot transfers are short, so random crashes would rarely hit one.
 void Nemesis::crash_receiver() {
   for (Host* host : cluster_.running()) {
     if (host->is_receiving()) return crash(*host, random_.chance(0.5) ? Crash::process : Crash::power);
@@ -188,7 +188,7 @@ void Nemesis::slow_disk() {
   heal_later(host->id(), around(random_, 3 * second));
 }
 
-// Now and then all at once, as with a store that they share.
+// Sometimes hangs all disks together, as shared storage would.
 void Nemesis::hang_disk() {
   Host* one = victim();
   if (one == nullptr) return;

@@ -1,5 +1,5 @@
-// Does to the nodes what its seed wants done: cuts, crashes, pauses, clocks, disks. What destroys data is
-// done only where the cluster survives it.
+// Injects network, process, clock and disk faults into the nodes. Destroys data only if the cluster can
+// survive the loss.
 #pragma once
 
 #include "tests/sim/cluster.h"
@@ -13,18 +13,19 @@ class Nemesis {
       : world_(world), network_(network), cluster_(cluster), random_(random) {}
 
   void begin();
-  // Ends all faults, for good: everything that can run runs.
+  // Ends all faults permanently and restarts every node that can run.
   void heal_all();
-  // Hangs the leader's disk, if all must go on without it, until it is healed. Null if not.
+  // Hangs the leader's disk until it is healed, if the other nodes form a quorum. Returns the leader, or null
+  // if it did nothing.
   [[nodiscard]] Host* hang_leader();
-  // Those that are being voted out may be cut off from all others just then.
+  // Randomly partitions the voters that are being removed from all other nodes.
   void maybe_cut_off(const std::set<NodeId>& leaving);
 
  private:
   using Act = void (Nemesis::*)();
   struct Habit {
     Chaos chaos;
-    Time mean;  // between two acts
+    Time mean;  // mean interval between injections
     Act act;
   };
 
@@ -53,7 +54,8 @@ class Nemesis {
   void flap(const Cut& cut, Time period, std::uint64_t times);
   void heal_later(NodeId node, Time delay);
   void crash(Host& host, Crash how);
-  // Null if none runs. Now and then the leader, or one that is at a snapshot, since that hurts most.
+  // Picks a running host, or returns null. Favors the leader and hosts with snapshot I/O in flight, where
+  // faults do the most harm.
   [[nodiscard]] Host* victim();
   [[nodiscard]] std::set<NodeId> some_nodes();
 

@@ -69,12 +69,12 @@ void Network::arrive(const node::PeerMessage& message, Time sent_at, std::uint64
   const NodeId from = node::sender(message);
   const NodeId to = node::receiver(message);
   if (is_cut(from, to)) {
-    world_.trace.line("cut off: {}", describe(message));
+    world_.trace.line("partitioned: {}", describe(message));
     return;
   }
   const auto receiver = receivers_.find(to);
   if (receiver == receivers_.end()) {
-    world_.trace.line("nobody there: {}", describe(message));
+    world_.trace.line("no receiver: {}", describe(message));
     return;
   }
   std::uint64_t& newest = newest_arrived_[{from, to}];

@@ -1,6 +1,6 @@
-// The network between the nodes, and between those who use them: loses, delays, reorders and duplicates, and
-// is cut in every way there is. What is on its way outlives its sender. Nothing is kept for a node that is
-// not attached when it arrives.
+// The simulated network. It loses, delays, reorders and duplicates messages, and supports arbitrary
+// partitions. A message in flight outlives its sender, and is dropped if its receiver is detached when it
+// arrives.
 #pragma once
 
 #include <cstdint>
@@ -14,18 +14,18 @@
 
 namespace vow::sim {
 
-// Keeps those inside apart from those outside.
+// A partition between two sets of nodes.
 struct Cut {
   std::set<NodeId> inside;
-  std::set<NodeId> outside;  // empty: everyone else
-  bool outward = true;       // what goes out is lost
-  bool inward = true;        // what comes in is lost
+  std::set<NodeId> outside;  // empty means all other nodes
+  bool outward = true;       // drops messages from inside to outside
+  bool inward = true;        // drops messages from outside to inside
 };
 
 class Network {
  public:
   using Receive = std::function<void(const node::PeerMessage&)>;
-  // Called for everything that is sent.
+  // Called for every message sent.
   using Observe = std::function<void(const node::PeerMessage&)>;
 
   Network(World& world, Random random) : world_(world), random_(random) {}
@@ -36,10 +36,10 @@ class Network {
 
   void send(const node::PeerMessage& message);
 
-  // A cut is in force until it is healed.
+  // Adds a partition and returns its id for heal().
   std::uint64_t cut(Cut cut);
   void heal(std::uint64_t id) { cuts_.erase(id); }
-  // From now on every message arrives, once and soon.
+  // Ends all faults: every later message is delivered once, without extra delay.
   void heal_all();
   [[nodiscard]] bool is_healed() const { return healed_; }
   [[nodiscard]] bool is_cut(NodeId from, NodeId to) const;
@@ -59,7 +59,7 @@ class Network {
   std::map<std::pair<NodeId, NodeId>, std::uint64_t> newest_arrived_;
 };
 
-// One line for traces, with a checksum over what it carries.
+// Returns a trace line for the message, including a checksum of its payload.
 [[nodiscard]] std::string describe(const node::PeerMessage& message);
 
 }  // namespace vow::sim

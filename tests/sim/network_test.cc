@@ -21,7 +21,7 @@ Options calm() {
   return options;
 }
 
-// Three nodes that write down what they hear.
+// Three nodes that record the messages they receive.
 class NetworkTest : public ::testing::Test {
  protected:
   struct Heard {
@@ -47,7 +47,8 @@ class NetworkTest : public ::testing::Test {
   void send(NodeId from, NodeId to, std::uint64_t term = 0) {
     network_->send(raft::Message{from, to, Term(term), raft::TimeoutNow{}});
   }
-  // Everybody speaks to everybody, and all of it arrives or is lost. Who was heard by whom.
+  // Sends a message between every pair of nodes, and returns the (sender, receiver) pairs that were
+  // delivered.
   std::vector<std::pair<std::uint64_t, std::uint64_t>> who_hears_whom() {
     heard_.clear();
     for (const NodeId from : {one, two, three})
@@ -66,7 +67,7 @@ class NetworkTest : public ::testing::Test {
   std::vector<Heard> heard_;
 };
 
-TEST_F(NetworkTest, ACalmNetworkDeliversEverythingOnceAfterItsLatency) {
+TEST_F(NetworkTest, DeliversOnceWithinLatency) {
   with(calm());
   for (std::uint64_t i = 0; i < 200; ++i) send(one, two, i);
   world_->clock.run_until(minute_);
@@ -77,7 +78,7 @@ TEST_F(NetworkTest, ACalmNetworkDeliversEverythingOnceAfterItsLatency) {
   }
 }
 
-TEST_F(NetworkTest, TheSameSeedDeliversTheSame) {
+TEST_F(NetworkTest, IsDeterministic) {
   Options options = calm();
   options.network.loss = options.network.duplication = options.network.late = 0.2;
   options.network.late_max = second;
@@ -92,7 +93,7 @@ TEST_F(NetworkTest, TheSameSeedDeliversTheSame) {
   EXPECT_NE(first.second, other.second);
 }
 
-TEST_F(NetworkTest, LossDuplicationAndDelayHappenAsOftenAsAskedFor) {
+TEST_F(NetworkTest, InjectsFaultsAtConfiguredRates) {
   Options options = calm();
   options.network.loss = 0.5;
   with(options);
@@ -119,7 +120,7 @@ TEST_F(NetworkTest, LossDuplicationAndDelayHappenAsOftenAsAskedFor) {
   EXPECT_GT(world_->sometimes.count(Rare::message_overtaken), 100u);
 }
 
-TEST_F(NetworkTest, ASplitKeepsTheTwoSidesApart) {
+TEST_F(NetworkTest, SymmetricPartitionBlocksBothDirections) {
   with(calm());
   const auto cut = network_->cut({{one}, {}, true, true});
   EXPECT_THAT(who_hears_whom(), ElementsAre(std::pair(2, 3), std::pair(3, 2)));
@@ -127,28 +128,28 @@ TEST_F(NetworkTest, ASplitKeepsTheTwoSidesApart) {
   EXPECT_EQ(who_hears_whom().size(), 6u);
 }
 
-TEST_F(NetworkTest, AOneWayCutLetsTheOtherWayThrough) {
+TEST_F(NetworkTest, OutboundPartitionAllowsInbound) {
   with(calm());
   network_->cut({{one}, {}, true, false});
   EXPECT_THAT(who_hears_whom(),
               ElementsAre(std::pair(2, 1), std::pair(2, 3), std::pair(3, 1), std::pair(3, 2)));
 }
 
-TEST_F(NetworkTest, ACutMayConcernOnlyWhatComesIn) {
+TEST_F(NetworkTest, InboundPartitionAllowsOutbound) {
   with(calm());
   network_->cut({{one}, {}, false, true});
   EXPECT_THAT(who_hears_whom(),
               ElementsAre(std::pair(1, 2), std::pair(1, 3), std::pair(2, 3), std::pair(3, 2)));
 }
 
-TEST_F(NetworkTest, APartialCutConcernsOnePair) {
+TEST_F(NetworkTest, PartialPartitionAffectsOnePair) {
   with(calm());
   network_->cut({{one}, {two}, true, true});
   EXPECT_THAT(who_hears_whom(),
               ElementsAre(std::pair(1, 3), std::pair(2, 3), std::pair(3, 1), std::pair(3, 2)));
 }
 
-TEST_F(NetworkTest, ACutStrikesWhatIsOnItsWay) {
+TEST_F(NetworkTest, PartitionDropsMessagesInFlight) {
   with(calm());
   send(one, two);
   network_->cut({{two}, {}, true, true});
@@ -156,7 +157,7 @@ TEST_F(NetworkTest, ACutStrikesWhatIsOnItsWay) {
   EXPECT_THAT(heard_, IsEmpty());
 }
 
-TEST_F(NetworkTest, AMessageOutlivesItsSenderButWaitsForNoReceiver) {
+TEST_F(NetworkTest, DeliveryNeedsReceiverButNotSender) {
   with(calm());
   send(one, two);
   send(one, three);
@@ -170,7 +171,7 @@ TEST_F(NetworkTest, AMessageOutlivesItsSenderButWaitsForNoReceiver) {
   EXPECT_EQ(world_->sometimes.count(Rare::message_outlived_sender), 1u);
 }
 
-TEST_F(NetworkTest, AHealedNetworkIsCalm) {
+TEST_F(NetworkTest, HealAllEndsFaults) {
   Options options = calm();
   options.network.loss = 0.5;
   with(options);

@@ -1,4 +1,4 @@
-// Passes everything on to a state machine, and tells what it is about to apply and what it has applied.
+// A StateMachine decorator that notifies observers before and after entries are applied.
 #pragma once
 
 #include <functional>

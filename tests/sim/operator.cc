@@ -86,7 +86,7 @@ raft::Membership Operator::draw_membership(const raft::Configuration& now) {
   return wanted;
 }
 
-// Many at once: learners take the places of most voters.
+// Replaces many voters with learners in a single change.
 raft::Membership Operator::draw_exchange(const raft::Configuration& now) {
   raft::Membership wanted{now.voters, {}};
   for (std::size_t i = 0; i < now.learners.size() && !wanted.voters.empty(); ++i)
@@ -113,7 +113,7 @@ void Operator::change_members() {
 
 void Operator::ask_for(Host& host, const raft::Membership& wanted) {
   const raft::Configuration shown{wanted.voters, {}, wanted.learners};
-  world_.trace.line("operator asks node {} for {}", host.id().value(), raft::describe(shown));
+  world_.trace.line("operator requests from node {}: {}", host.id().value(), raft::describe(shown));
   host.call([this, wanted](node::Node& node) {
     const raft::Configuration before = node.raft().configuration();
     node.change_membership(wanted, [this, wanted, before](const node::CommandResult& result) {
@@ -126,8 +126,7 @@ void Operator::ask_for(Host& host, const raft::Membership& wanted) {
   });
 }
 
-// The lost are voted out at once, their successors taken in as learners, and promoted when they have caught
-// up.
+// Removes lost nodes immediately, adds replacements as learners, and promotes them once they have caught up.
 void Operator::replace_lost() {
   const std::set<NodeId> lost = cluster_.lost_members();
   for (const NodeId node : lost_) {
@@ -154,7 +153,7 @@ void Operator::replace_lost() {
   if (cluster_.survives(raft::Configuration{wanted.voters, {}, wanted.learners})) ask_for(*leader, wanted);
 }
 
-// Nodes that are members no longer run on for a while, and must disturb nobody.
+// Removed nodes keep running for a while, to check that they do not disrupt the cluster.
 void Operator::clear_away() {
   for (const Host* host : cluster_.hosts()) {
     const bool old = world_.clock.now() > host->born() + 10 * second;
@@ -162,7 +161,7 @@ void Operator::clear_away() {
     const Host* leader = cluster_.leader();
     if (leader != nullptr && leader->node()->raft().configuration().is_member(host->id())) continue;
     if (!cluster_.survives_loss_of(host->id())) continue;
-    world_.trace.line("operator takes away node {}", host->id().value());
+    world_.trace.line("operator retires node {}", host->id().value());
     cluster_.retire(host->id());
   }
 }
@@ -175,7 +174,7 @@ void Operator::transfer_leadership() {
   const NodeId to = any_of(voters, random_);
   const Term term = leader->node()->raft().term();
   leader->call([this, to, term](node::Node& node) {
-    world_.trace.line("operator asks for leadership to go to node {}", to.value());
+    world_.trace.line("operator requests leadership transfer to node {}", to.value());
     if (!node.transfer_leadership(to)) return;
     world_.clock.after(2 * second, [this, to, term] {
       const Host* chosen = cluster_.host(to);

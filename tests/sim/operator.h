@@ -1,5 +1,5 @@
-// The operators of the cell: change its members and move its leadership at any moment, and bring a new node
-// wherever one has lost its disk.
+// A simulated operator who changes the membership and transfers leadership at random times, and replaces
+// nodes that have lost their disks.
 #pragma once
 
 #include <functional>
@@ -13,14 +13,14 @@ namespace vow::sim {
 
 class Operator {
  public:
-  // Called with nodes that are being voted out: the worst moment to lose sight of them.
+  // Called with the voters that are about to be removed, which is the worst moment to partition them.
   using VotingOut = std::function<void(const std::set<NodeId>& leaving)>;
 
   Operator(World& world, Cluster& cluster, Random random, VotingOut voting_out)
       : world_(world), cluster_(cluster), random_(random), voting_out_(std::move(voting_out)) {}
 
   void begin();
-  // From now on only what is broken is repaired.
+  // Stops random changes. Repairs continue.
   void settle() { settling_ = true; }
 
  private:
@@ -31,7 +31,7 @@ class Operator {
   void change_members();
   [[nodiscard]] raft::Membership draw_membership(const raft::Configuration& now);
   [[nodiscard]] raft::Membership draw_exchange(const raft::Configuration& now);
-  // Whom to ask: mostly who leads, sometimes anyone.
+  // Picks the node for a request: usually the leader, sometimes a random one.
   [[nodiscard]] Host* contact();
   void ask_for(Host& host, const raft::Membership& wanted);
   void replace_lost();
@@ -44,7 +44,7 @@ class Operator {
   Random random_;
   VotingOut voting_out_;
   bool settling_ = false;
-  std::set<NodeId> lost_;  // were members when they lost their disks
+  std::set<NodeId> lost_;  // nodes that were members when they lost their disks
 };
 
 }  // namespace vow::sim

@@ -17,7 +17,7 @@ constexpr std::array<const char*, chaos_count> names = {
     "stuck_branch", "wall_jump",     "leap",          "hung_disk"};
 
 std::set<Chaos> draw_chaos(Random& random, const Restrictions& restrictions) {
-  // Some runs suffer from nearly everything, some from very little.
+  // Some runs enable nearly all faults, others very few.
   const double share = static_cast<double>(random.between(30, 90)) / 100;
   std::set<Chaos> chosen;
   for (std::size_t i = 0; i < chaos_count; ++i) {
@@ -56,7 +56,7 @@ node::Options draw_node(Random& random, Time tick) {
 
 }  // namespace
 
-const char* to_string(Kind kind) { return kind == Kind::cell ? "cell" : "registers"; }
+const char* to_string(Kind kind) { return kind == Kind::cell ? "coordinator" : "registers"; }
 
 const char* to_string(Chaos chaos) { return names[static_cast<std::size_t>(chaos)]; }
 
@@ -71,7 +71,7 @@ std::string to_string(const Restrictions& restrictions) {
   for (const Chaos each : restrictions.without)
     text += (text.empty() ? "" : ",") + std::string(to_string(each));
   if (!text.empty()) text = " --without " + text;
-  if (restrictions.nodes_max) text += fmt::format(" --nodes-max {}", *restrictions.nodes_max);
+  if (restrictions.nodes_max) text += fmt::format(" --max-nodes {}", *restrictions.nodes_max);
   if (restrictions.sqlite) text += *restrictions.sqlite ? " --store sqlite" : " --store memory";
   if (restrictions.kind) text += fmt::format(" --world {}", to_string(*restrictions.kind));
   return text;
@@ -115,10 +115,10 @@ std::string describe(const Options& options) {
   for (const Chaos each : options.chaos) chaos += std::string(" ") + to_string(each);
   return fmt::format(
       "{}: {} nodes on {}, tick {} us, election {} ticks, snapshot every {} entries keeping {}, {} clients; "
-      "suffers from{}",
+      "faults:{}",
       to_string(options.kind), options.nodes, options.sqlite ? "sqlite" : "memory", options.tick,
       options.node.raft.election_ticks, options.node.snapshot_entries, options.node.log_keep_entries,
-      options.workload.clients, chaos.empty() ? " nothing" : chaos);
+      options.workload.clients, chaos.empty() ? " none" : chaos);
 }
 
 Time around(Random& random, Time mean) { return random.between(mean / 8, mean * 15 / 8); }

@@ -1,5 +1,5 @@
-// What one seed's run is like. Everything is drawn, faults included: runs that all suffer from everything
-// explore less than runs of which each suffers from a few things (swarm testing).
+// The randomized parameters of one run. Each seed enables a random subset of the faults, because that
+// explores more behavior than enabling all of them in every run (swarm testing).
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 
 namespace vow::sim {
 
-// What a run may suffer from.
+// The kinds of faults.
 enum class Chaos : std::uint8_t {
   loss,
   delay,
@@ -37,13 +37,13 @@ enum class Chaos : std::uint8_t {
   wipe,
   membership,
   transfer,
-  // To those who use a cell.
+  // Faults of clients and their databases.
   process_crash,
   process_pause,
   process_cut,
   database_crash,
   stuck_branch,
-  // To all clocks.
+  // Faults of all clocks.
   wall_jump,
   leap,
   hung_disk,
@@ -52,22 +52,22 @@ inline constexpr std::size_t chaos_count = 29;
 [[nodiscard]] const char* to_string(Chaos chaos);
 [[nodiscard]] std::optional<Chaos> chaos_named(std::string_view name);
 
-// What is replicated, and who uses it.
+// The replicated state machine and its workload.
 enum class Kind : std::uint8_t { registers, cell };
 [[nodiscard]] const char* to_string(Kind kind);
 
-// What is taken away from a drawn run, to see whether it still fails.
+// Overrides of the random options, used to minimize a failing run.
 struct Restrictions {
   std::set<Chaos> without;
   std::optional<std::size_t> nodes_max;
   std::optional<bool> sqlite;
   std::optional<Kind> kind;
-  // Whoever looks for a shorter failure wants to hear of no later one.
+  // Ends the run early: a search for a shorter failure does not need later ones.
   std::optional<Time> until;
 
   [[nodiscard]] bool is_empty() const { return without.empty() && !nodes_max && !sqlite && !kind; }
 };
-// As arguments of vow_sim; but for `until`, which changes nothing before it.
+// Formats the restrictions as vow_sim arguments. Omits `until`, which does not affect earlier events.
 [[nodiscard]] std::string to_string(const Restrictions& restrictions);
 
 struct NetworkOptions {
@@ -75,7 +75,7 @@ struct NetworkOptions {
   Time latency_spread = 0;
   double loss = 0;
   double duplication = 0;
-  double late = 0;  // delayed by up to `late_max`
+  double late = 0;  // probability of an extra delay of up to `max_late`
   Time late_max = 0;
 };
 
@@ -90,8 +90,8 @@ struct WorkloadOptions {
   std::size_t clients = 0;
   std::uint32_t keys = 0;
   Time think = 0;
-  std::uint32_t padding_max = 0;  // of a command, in bytes
-  Time patience = 0;              // after it an unanswered operation is unknown
+  std::uint32_t padding_max = 0;  // bytes per command
+  Time patience = 0;              // after this time, a pending operation counts as unknown
 };
 
 struct Options {
@@ -100,26 +100,26 @@ struct Options {
   std::size_t nodes = 0;
   bool sqlite = false;
   std::set<Chaos> chaos;
-  double pace = 1;  // of faults: how much more often than usual
+  double pace = 1;  // multiplier of the fault frequency
   Time tick = 0;
   Time turn_delay = 0;
   std::uint64_t snapshot_ballast = 0;
-  node::Options node;  // but for its own id
+  node::Options node;  // without the node id
   NetworkOptions network;
   DiskOptions disk;
   WorkloadOptions workload;
-  std::optional<Time> until;  // the run ends here, whatever is missing
-  Time safety = 0;            // how long the phase with faults lasts
-  Time liveness = 0;          // within which everything must be finished afterwards
+  std::optional<Time> until;  // ends the run early, without the liveness phase
+  Time safety = 0;            // duration of the phase with faults
+  Time liveness = 0;          // time limit for finishing all work after faults stop
 
   [[nodiscard]] bool suffers(Chaos what) const { return chaos.contains(what); }
 };
 
 [[nodiscard]] Options draw_options(std::uint64_t seed, const Restrictions& restrictions = {});
-// One line for traces.
+// Returns a one-line summary for the trace.
 [[nodiscard]] std::string describe(const Options& options);
 
-// Uniform around `mean`, from an eighth to nearly twice of it.
+// Returns a uniformly random time between 1/8 and 15/8 of `mean`.
 [[nodiscard]] Time around(Random& random, Time mean);
 
 }  // namespace vow::sim

@@ -1,4 +1,4 @@
-// What runs on a node: the state machine that it replicates, and what is done around the node's turns.
+// The application on a simulated node: its replicated state machine and its event-loop hooks.
 #pragma once
 
 #include <cstdint>
@@ -16,33 +16,34 @@ class Program {
   virtual ~Program() = default;
 
   [[nodiscard]] virtual node::StateMachine& machine() = 0;
-  // Told once, before anything else is done with the node that carries the machine.
+  // Called once, before the node is used.
   virtual void attach(node::Node& /*node*/) {}
 
-  // As a loop does it (coordinator/node/runner.h).
+  // Event-loop hooks, as in coordinator/node/runner.h.
   virtual void wake(txn::Moment /*now*/) {}
   virtual void tick(node::Node& node) { node.tick(); }
-  // True: there is more to do, even if nothing happens.
+  // Runs one iteration. Returns true if another is needed even without new input.
   [[nodiscard]] virtual bool turn(node::Node& node) {
     node.turn();
     return false;
   }
 
-  // The same on all replicas that have applied the same entries.
+  // Returns a digest that is equal on all replicas that have applied the same entries.
   [[nodiscard]] virtual std::uint64_t digest() const = 0;
   virtual void check_invariants() const {}
 };
 
-// Where the programs of a run come from.
+// Creates the programs of a run and observes the commands that they apply.
 class Programs {
  public:
   virtual ~Programs() = default;
-  // For a process of this node; or, with `founds`, for the beginning that a cell's first disks are given.
+  // Creates the program for a new process of `node`.
   [[nodiscard]] virtual std::unique_ptr<Program> make(NodeId node, Random random) = 0;
+  // Creates the program whose state becomes the first snapshot of a new disk.
   [[nodiscard]] virtual std::unique_ptr<Program> make_beginning(bool founds) = 0;
-  // A node is about to apply a command that is committed there.
+  // Called before a node applies a committed command.
   virtual void applying(storage::LogPosition at, std::string_view command) = 0;
-  // Replicas are compared at indices that are multiples of this.
+  // Returns the interval, in log indexes, at which the replicas' digests are compared.
   [[nodiscard]] virtual std::uint64_t compare_every() const { return 1; }
 };
 

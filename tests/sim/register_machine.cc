@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::uint64_t ballast_chunk_bytes = 64 << 10;
 
-// Bytes that tell whether they are at the right place.
+// Returns filler that depends on its offset, so that a misplaced chunk is detected.
 std::string ballast_chunk(std::uint64_t offset, std::uint64_t end) {
   const std::uint64_t bytes = (std::min(end - offset, ballast_chunk_bytes) + 7) / 8 * 8;
   std::string chunk(bytes, '\0');
@@ -146,7 +146,7 @@ std::uint64_t Registers::hash() const {
 
 std::string RegisterMachine::apply(storage::LogPosition at, std::string_view bytes) {
   const std::optional<Command> command = decode_command(bytes);
-  VOW_CHECK(command.has_value(), "entry {} holds a command of {} bytes that nobody wrote",
+  VOW_CHECK(command.has_value(), "entry {} holds an undecodable command of {} bytes",
             to_string(at.index), bytes.size());
   const Operation& op = command->operation;
   Value& value = registers_.values[op.key];
@@ -167,8 +167,8 @@ std::unique_ptr<node::StateMachine::Loader> RegisterMachine::begin_load() {
 
 void RegisterMachine::adopt(std::unique_ptr<Loader> loaded) {
   const auto* loader = dynamic_cast<const RegistersLoader*>(loaded.get());
-  VOW_CHECK(loader != nullptr, "adopting what another machine has loaded");
-  VOW_CHECK(loader->complete(), "adopting a state of which pieces are missing");
+  VOW_CHECK(loader != nullptr, "the loader belongs to another state machine");
+  VOW_CHECK(loader->complete(), "the loaded snapshot is incomplete");
   registers_ = loader->registers();
 }
 

@@ -1,5 +1,5 @@
-// The replicated state of the simulation: a few registers, what was done to them counted and chained into the
-// hash, so that a command applied twice, left out or in another order shows.
+// A state machine of a few registers. Every command is counted and chained into the hash, which exposes
+// duplicated, skipped and reordered commands.
 #pragma once
 
 #include <cstdint>
@@ -14,16 +14,16 @@
 
 namespace vow::sim {
 
-// One try of one operation at one node. Each has a number of its own, so that the log can be searched for it.
+// One attempt of an operation at one node. Its unique number identifies it in the log.
 struct Command {
   std::uint64_t attempt = 0;
   Operation operation;
-  std::uint32_t padding = 0;  // bytes that only make entries large
+  std::uint32_t padding = 0;  // filler bytes that enlarge the entry
 };
 [[nodiscard]] std::string encode(const Command& command);
 [[nodiscard]] std::optional<Command> decode_command(std::string_view bytes);
 
-// What a command answers: whether it was a swap that swapped, and the value it found.
+// The result of a command: whether a cas swapped, and the previous value.
 struct Answer {
   bool swapped = false;
   Value found = 0;
@@ -33,9 +33,9 @@ struct Answer {
 
 struct Registers {
   std::map<Key, Value> values;
-  std::uint64_t applied = 0;  // commands
-  std::uint64_t chain = 0;    // checksum over all of them, with their positions
-  std::uint64_t ballast = 0;  // bytes that only make snapshots large
+  std::uint64_t applied = 0;  // number of commands
+  std::uint64_t chain = 0;    // checksum of all commands and their positions
+  std::uint64_t ballast = 0;  // filler bytes that enlarge the snapshot
 
   [[nodiscard]] std::uint64_t hash() const;
 };

@@ -24,7 +24,7 @@ std::vector<std::string> chunks_of(RegisterMachine& machine) {
   return chunks;
 }
 
-TEST(RegisterMachine, PutsSwapsAndReads) {
+TEST(RegisterMachine, AppliesPutCasAndGet) {
   RegisterMachine machine(0);
   EXPECT_EQ(apply(machine, 1, {OperationKind::put, 3, 0, 10, false, 0}).found, 0u);
   const Answer missed = apply(machine, 2, {OperationKind::cas, 3, 9, 11, false, 0});
@@ -35,7 +35,7 @@ TEST(RegisterMachine, PutsSwapsAndReads) {
   EXPECT_EQ(machine.get(4), 0u);
 }
 
-TEST(RegisterMachine, TheHashTellsOrderRepetitionAndPlaceApart) {
+TEST(RegisterMachine, HashDetectsReorderingAndDuplication) {
   const Operation one{OperationKind::put, 1, 0, 1, false, 0}, two{OperationKind::put, 2, 0, 2, false, 0};
   RegisterMachine forward(0), backward(0), repeated(0), again(0);
   apply(forward, 1, one);
@@ -52,17 +52,17 @@ TEST(RegisterMachine, TheHashTellsOrderRepetitionAndPlaceApart) {
   EXPECT_EQ(forward.hash(), again.hash());
 }
 
-TEST(RegisterMachine, ASnapshotBringsTheWholeState) {
+TEST(RegisterMachine, SnapshotRestoresState) {
   for (const std::uint64_t ballast : {0u, 8u, 64u << 10, 200'000u}) {
     RegisterMachine machine(ballast), other(0);
     apply(machine, 1, {OperationKind::put, 1, 0, 5, false, 0});
     load(other, chunks_of(machine));
     EXPECT_EQ(other.hash(), machine.hash());
-    EXPECT_EQ(chunks_of(other), chunks_of(machine)) << "the ballast goes along";
+    EXPECT_EQ(chunks_of(other), chunks_of(machine)) << "the ballast is restored too";
   }
 }
 
-TEST(RegisterMachine, AFrozenStateStaysAsItWas) {
+TEST(RegisterMachine, FrozenStateIgnoresLaterWrites) {
   RegisterMachine machine(0), other(0);
   apply(machine, 1, {OperationKind::put, 1, 0, 5, false, 0});
   const std::uint64_t hash = machine.hash();
@@ -72,7 +72,7 @@ TEST(RegisterMachine, AFrozenStateStaysAsItWas) {
   EXPECT_EQ(other.hash(), hash);
 }
 
-TEST(RegisterMachine, PiecesThatMakeNoSenseAreRefused) {
+TEST(RegisterMachine, RejectsInvalidChunks) {
   RegisterMachine machine(200'000);
   const auto chunks = chunks_of(machine);
   auto cut = machine.begin_load();
@@ -83,7 +83,7 @@ TEST(RegisterMachine, PiecesThatMakeNoSenseAreRefused) {
   RegisterMachine small(0);
   auto beyond = small.begin_load();
   EXPECT_TRUE(beyond->take(chunks_of(small)[0]));
-  EXPECT_FALSE(beyond->take("")) << "nothing may follow the last piece";
+  EXPECT_FALSE(beyond->take("nothing may follow the last chunk")) << "nothing may follow the last piece";
 }
 
 }  // namespace

@@ -8,14 +8,14 @@ std::unique_ptr<Program> RegisterScenario::make(NodeId /*node*/, Random /*random
   return std::make_unique<RegisterProgram>(0);
 }
 
-// The ballast comes with the first snapshot.
+// The ballast is part of the initial snapshot.
 std::unique_ptr<Program> RegisterScenario::make_beginning(bool /*founds*/) {
   return std::make_unique<RegisterProgram>(world_.options.snapshot_ballast);
 }
 
 void RegisterScenario::applying(storage::LogPosition at, std::string_view command) {
   const std::optional<Command> decoded = decode_command(command);
-  VOW_CHECK(decoded.has_value(), "entry {} holds a command of {} bytes that nobody wrote",
+  VOW_CHECK(decoded.has_value(), "entry {} holds an undecodable command of {} bytes",
             to_string(at.index), command.size());
   ledger_.applied(decoded->attempt, at);
 }
@@ -27,7 +27,7 @@ void RegisterScenario::begin(const Stage& stage) {
 
 std::optional<std::string> RegisterScenario::what_users_miss() const {
   if (clients_->is_through()) return std::nullopt;
-  return "clients still wait for their operations";
+  return "clients have pending operations";
 }
 
 }  // namespace vow::sim

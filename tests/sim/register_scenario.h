@@ -1,4 +1,4 @@
-// The world of registers: the smallest state machine there is, so that what fails is consensus.
+// The register scenario. Its state machine is minimal, so a failure points to consensus.
 #pragma once
 
 #include <memory>

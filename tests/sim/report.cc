@@ -22,7 +22,7 @@ std::string Report::json(const std::optional<PlantOutcome>& plant) const {
       counters_.partitions, counters_.disk_faults, counters_.snapshot_installs, counters_.membership_changes,
       counters_.virtual_us / second, counters_.elections);
   if (plant) {
-    text += fmt::format(R"(,"plant":"{}","caught":{},"caught_by":"{}","seeds_tried":{})", plant->plant,
+    text += fmt::format(R"(,"bug":"{}","caught":{},"caught_by":"{}","seeds_tried":{})", plant->plant,
                         plant->caught, plant->caught_by, plant->seeds_tried);
   }
   return text + "}";

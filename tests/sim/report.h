@@ -1,4 +1,4 @@
-// The sum of many runs, and how it is told.
+// Aggregated results of many runs.
 #pragma once
 
 #include <optional>
@@ -25,7 +25,7 @@ class Report {
   [[nodiscard]] const Counters& counters() const { return counters_; }
   [[nodiscard]] const Sometimes& sometimes() const { return sometimes_; }
 
-  // One object on one line.
+  // Returns the report as a single-line JSON object.
   [[nodiscard]] std::string json(const std::optional<PlantOutcome>& plant = {}) const;
 
  private:

@@ -100,9 +100,9 @@ class Runner {
 
   void launch(const Job& job) {
     int ends[2];
-    VOW_CHECK(pipe(ends) == 0, "no pipe: {}", std::strerror(errno));
+    VOW_CHECK(pipe(ends) == 0, "cannot create a pipe: {}", std::strerror(errno));
     const pid_t pid = fork();
-    VOW_CHECK(pid >= 0, "no process: {}", std::strerror(errno));
+    VOW_CHECK(pid >= 0, "cannot fork: {}", std::strerror(errno));
     if (pid == 0) {
       close(ends[0]);
       run_in_child(job, options_, ends[1]);
@@ -111,7 +111,7 @@ class Runner {
     children_[ends[0]] = {pid, &job, {}};
   }
 
-  // Pipes that have something to say, or have ended.
+  // Waits for pipes that are readable or closed, and returns them.
   std::vector<int> ready() {
     std::vector<pollfd> polled;
     for (const auto& [pipe, child] : children_) polled.push_back({pipe, POLLIN, 0});
@@ -123,7 +123,7 @@ class Runner {
     return pipes;
   }
 
-  // False at the end.
+  // Returns false at end of file.
   static bool read_some(int pipe, Child& child) {
     char buffer[4096];
     const ssize_t n = read(pipe, buffer, sizeof buffer);
@@ -142,11 +142,11 @@ class Runner {
     result = {};
     result.seed = child.job->seed;
     result.failed = true;
-    result.check = late ? "a seed's run ends" : "a seed's run does not crash the simulator";
+    result.check = late ? "a run terminates" : "a run does not crash the simulator";
     result.what = late
-                      ? fmt::format("still running after {} ms of processor time or {} ms in all",
+                      ? fmt::format("timed out after {} ms of CPU time or {} ms of real time",
                                     options_.seed_limit.count(), options_.wall_clock_limit.count())
-                      : fmt::format("its process ended with {} {}", WIFSIGNALED(status) ? "signal" : "status",
+                      : fmt::format("the process exited with {} {}", WIFSIGNALED(status) ? "signal" : "status",
                                     WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
     return result;
   }
@@ -154,7 +154,7 @@ class Runner {
   const std::vector<Job>& jobs_;
   const RunnerOptions options_;
   std::size_t next_ = 0;
-  std::map<int, Child> children_;  // by the pipe they speak through
+  std::map<int, Child> children_;  // keyed by result pipe
 };
 
 }  // namespace

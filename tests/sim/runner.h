@@ -1,5 +1,4 @@
-// Runs seeds in processes of their own, several at once: one that aborts or hangs takes no other with it, and
-// is reported like any other failure.
+// Runs seeds in parallel child processes, so that a crash or hang is reported as the failure of one seed.
 #pragma once
 
 #include <chrono>
@@ -17,13 +16,14 @@ struct Job {
 
 struct RunnerOptions {
   std::size_t processes = 1;
-  // Of processor time, so that a busy machine fails no seed.
+  // Limit on CPU time, so that a loaded machine does not fail a seed.
   std::chrono::milliseconds seed_limit{60'000};
-  // For a seed that blocks.
+  // Limit for a seed that blocks.
   std::chrono::milliseconds wall_clock_limit{600'000};
 };
 
-// In the order in which they end. `ended` answers whether to go on; if not, what runs is stopped.
+// Calls `on_result` for each job in completion order. If it returns false, kills the running jobs and
+// returns.
 void run_jobs(const std::vector<Job>& jobs, const RunnerOptions& options,
               const std::function<bool(const RunResult&, const Restrictions&)>& ended);
 

@@ -17,7 +17,7 @@ std::string entry_of(const NodeView& view, storage::LogPosition at) {
   return fmt::format("node {} has entry {}", view.id.value(), raft::describe(at));
 }
 
-// Counted here once more, since the product's own counting may be what is wrong.
+// Reimplements quorum counting, because the production code may be wrong.
 template <class Agrees>
 bool is_majority(const std::set<NodeId>& nodes, Agrees agrees) {
   return static_cast<std::size_t>(std::count_if(nodes.begin(), nodes.end(), agrees)) > nodes.size() / 2;
@@ -39,7 +39,7 @@ void SafetyChecker::started(const NodeView& view) {
   seen.commit = view.node.raft().commit();
   seen.configuration = view.node.raft().configuration();
   if (seen.commit > committed_) {
-    throw Violation("a node knows nothing as committed that no leader committed",
+    throw Violation("a node's commit index never exceeds that of the leaders",
                     fmt::format("node {} starts with a snapshot at {}, but only {} is committed",
                                 view.id.value(), seen.commit.value(), committed_.value()));
   }
@@ -62,7 +62,7 @@ void SafetyChecker::look_at_leadership(const NodeView& view, Seen& seen) {
   world_.trace.line("node {} is {} in term {}, leader {}", view.id.value(), raft::to_string(now.role),
                     now.term.value(), now.leader.value());
   if (now.term < before.term) {
-    throw Violation("a node's term never falls",
+    throw Violation("a node's term never decreases",
                     fmt::format("node {} went from term {} to {}", view.id.value(), before.term.value(),
                                 now.term.value()));
   }
@@ -90,7 +90,7 @@ void SafetyChecker::became_leader(const NodeView& view, Term term) {
   if (!first && leader->second != std::pair(view.id, view.life)) {
     throw Violation(
         "a term has at most one leader",
-        fmt::format("term {} has two: node {} (process {}) and node {} (process {})", term.value(),
+        fmt::format("term {} has two leaders: node {} (process {}) and node {} (process {})", term.value(),
                     leader->second.first.value(), leader->second.second, view.id.value(), view.life));
   }
   vote(view.id, term, view.id);
@@ -105,7 +105,7 @@ void SafetyChecker::check_votes(const NodeView& view, Term term) const {
   };
   if (is_quorum(view.node.raft().configuration(), voted)) return;
   throw Violation("a leader has the votes of a quorum",
-                  fmt::format("node {} leads term {} without; members are {}", view.id.value(), term.value(),
+                  fmt::format("node {} leads term {} without a quorum of votes; members are {}", view.id.value(), term.value(),
                               raft::describe(view.node.raft().configuration())));
 }
 
@@ -115,7 +115,7 @@ void SafetyChecker::check_log_at_election(const NodeView& view, Term term) const
     if (index <= log.base().index || entry.in_term >= term) continue;
     if (log.term_at(index) == entry.term) continue;
     throw Violation(
-        "a leader has all that was committed before its term",
+        "a leader has all entries committed before its term",
         fmt::format("node {} leads term {} without entry {}, committed in term {}; its log ends at {}",
                     view.id.value(), term.value(), raft::describe({index, entry.term}), entry.in_term.value(),
                     raft::describe(log.last())));
@@ -131,7 +131,7 @@ void SafetyChecker::look_at_members(const NodeView& view, Seen& seen) {
   const raft::Leadership now = raft.leadership();
   if (now.role != Role::leader || seen.leadership != now || raft.log().term_at(raft.commit()) == now.term)
     return;
-  throw Violation("a leader changes the members only once it has committed an entry of its own term",
+  throw Violation("a leader changes the membership only after committing an entry of its own term",
                   fmt::format("node {} leads term {}, has committed up to {}, and its members are now {}",
                               view.id.value(), now.term.value(), raft.commit().value(),
                               raft::describe(raft.configuration())));
@@ -151,8 +151,8 @@ void SafetyChecker::look_at_commit(const NodeView& view, Seen& seen) {
   const Index commit = raft.commit();
   if (commit == seen.commit) return;
   if (commit < seen.commit) {
-    throw Violation("what is committed stays committed",
-                    fmt::format("node {} went from {} committed to {}", view.id.value(), seen.commit.value(),
+    throw Violation("the commit index never decreases",
+                    fmt::format("node {} went from commit index {} to {}", view.id.value(), seen.commit.value(),
                                 commit.value()));
   }
   const raft::Leadership now = raft.leadership();
@@ -160,8 +160,8 @@ void SafetyChecker::look_at_commit(const NodeView& view, Seen& seen) {
   const bool leads = led || now.role == Role::leader;
   if (commit > committed_) {
     if (!leads) {
-      throw Violation("a node knows nothing as committed that no leader committed",
-                      fmt::format("node {} believes {} committed; leaders committed {}", view.id.value(),
+      throw Violation("a node's commit index never exceeds that of the leaders",
+                      fmt::format("node {} has commit index {}; leaders committed {}", view.id.value(),
                                   commit.value(), committed_.value()));
     }
     const storage::LogPosition at = raft.log().at(commit).position();
@@ -179,8 +179,7 @@ void SafetyChecker::look_at_commit(const NodeView& view, Seen& seen) {
   seen.commit = commit;
 }
 
-// The configuration may have changed in the very step that committed: either may have been the one that
-// counted.
+// The configuration may have changed in the step that committed the entry, so accept a quorum of either one.
 void SafetyChecker::check_quorum(const NodeView& view, const raft::Configuration& before,
                                  storage::LogPosition at) const {
   const auto durable = [&](NodeId node) {
@@ -193,7 +192,7 @@ void SafetyChecker::check_quorum(const NodeView& view, const raft::Configuration
     if (promised.durable.holds(at)) holders += " " + to_string(node);
   }
   throw Violation("an entry is committed only once a quorum holds it durably",
-                  fmt::format("node {} committed {}, which is on the disks of only:{}; members are {}",
+                  fmt::format("node {} committed {}, which is durable only on:{}; members are {}",
                               view.id.value(), raft::describe(at), holders, raft::describe(before)));
 }
 
@@ -219,7 +218,7 @@ void SafetyChecker::committed_by(const NodeView& view, const storage::Entry& ent
 
 void SafetyChecker::note_configuration(const storage::Entry& entry) {
   const auto decoded = raft::decode_configuration(entry.payload.view());
-  if (!decoded) throw Violation("configuration entries can be read", raft::describe(entry.position()));
+  if (!decoded) throw Violation("configuration entries are decodable", raft::describe(entry.position()));
   const raft::Configuration before = std::exchange(configuration_, *decoded);
   configuration_at_ = entry.index;
   std::erase_if(possible_configurations_, [&](const auto& each) { return each.first <= entry.index; });
@@ -242,7 +241,7 @@ void SafetyChecker::look_at_state(const NodeView& view, Seen& seen) {
   const Index applied = view.node.applied().index;
   if (applied == seen.applied) return;
   if (applied < seen.applied) {
-    throw Violation("a replica's state never goes back",
+    throw Violation("the applied index never decreases",
                     fmt::format("node {} went from applied {} to {}", view.id.value(), seen.applied.value(),
                                 applied.value()));
   }
@@ -251,7 +250,7 @@ void SafetyChecker::look_at_state(const NodeView& view, Seen& seen) {
 
 void SafetyChecker::applied_to(NodeId node, storage::LogPosition at, std::uint64_t digest) {
   world_.trace.line("node {} applied {}: state #{:08x}", node.value(), at.index.value(), digest & 0xffffffff);
-  // Before the first entry, those that are to join have nothing yet.
+  // Joining nodes have no state before their first entry.
   if (at.index.is_zero()) return;
   const auto [state, first] = states_.emplace(at.index, digest);
   if (!first && state->second != digest) {
@@ -264,8 +263,8 @@ void SafetyChecker::applied_to(NodeId node, storage::LogPosition at, std::uint64
 void SafetyChecker::applying(const NodeView& view, storage::LogPosition at) {
   const auto known = log_.find(at.index);
   if (known == log_.end() || known->second.term != at.term) {
-    throw Violation("only what is committed is applied",
-                    entry_of(view, at) + " applied, which nobody committed");
+    throw Violation("only committed entries are applied",
+                    entry_of(view, at) + " applied, but it is not committed");
   }
   Seen& seen = seen_[view.id];
   if (seen.applying == at) world_.happened(Rare::batch_of_commands);
@@ -299,27 +298,27 @@ void SafetyChecker::voted(const raft::Message& message) {
   vote(message.from, message.term, message.to);
   const storage::HardState durable = logs_.at(message.from).durable.hard_state;
   if (durable.term > message.term || durable == storage::HardState{message.term, message.to}) return;
-  throw Violation("a vote is on the disk before it is told",
-                  fmt::format("node {} votes for {} in term {}; on its disk are term {} and vote {}",
+  throw Violation("a vote is durable before it is sent",
+                  fmt::format("node {} votes for {} in term {}; its disk has term {} and vote {}",
                               message.from.value(), message.to.value(), message.term.value(),
                               durable.term.value(), durable.vote.value()));
 }
 
-// Entries that a later leader has replaced meanwhile, in the same write, are no reason to worry.
+// Entries that a later leader overwrote in the same write are exempt.
 void SafetyChecker::acknowledged(const raft::Message& message, const raft::AppendReply& reply) const {
   const LogImage& durable = logs_.at(message.from).durable;
   if (durable.hard_state.term > message.term || reply.index <= durable.last().index) return;
   throw Violation(
-      "entries are on the disk before they are acknowledged",
-      fmt::format("node {} acknowledges entries up to {} in term {}; on its disk the log ends at {}",
+      "entries are durable before they are acknowledged",
+      fmt::format("node {} acknowledges entries up to {} in term {}; its durable log ends at {}",
                   message.from.value(), reply.index.value(), message.term.value(),
                   raft::describe(durable.last())));
 }
 
 void SafetyChecker::read_answered(const node::Node& node, NodeId at, Index committed) const {
   if (node.applied().index >= committed) return;
-  throw Violation("a read sees all that was committed when it was asked for",
-                  fmt::format("node {} answers from the state at {}, but {} was committed before", at.value(),
+  throw Violation("a read observes all entries committed before it was requested",
+                  fmt::format("node {} serves the state at {}, but {} was already committed", at.value(),
                               node.applied().index.value(), committed.value()));
 }
 

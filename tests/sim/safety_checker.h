@@ -1,15 +1,14 @@
-// What must hold at every moment, checked after every turn of every node, by somebody who sees all nodes at
-// once and looks into their disks.
+// Checks the safety invariants of Raft after every step of every node, with a global view of all nodes and
+// their disks.
 //
-// - At most one leader in a term, with the votes of a quorum, and at most one vote of a node in a term.
-// - Votes and acknowledgements leave a node only once its disk holds what they say.
-// - An entry is committed only while a quorum holds it durably (or a snapshot with it).
-// - What is committed at an index stays: every node that commits or applies that index has the same entry
-// there.
+// - A term has at most one leader, elected by a quorum, and a node votes at most once per term.
+// - A vote or acknowledgement is sent only after the state that it reports is durable.
+// - An entry is committed only when a quorum stores it durably, in a log or a snapshot.
+// - All nodes commit and apply the same entry at each index.
 // - A leader has every entry that was committed in an earlier term.
-// - A leader changes the members only once it has committed an entry of its own term.
+// - A leader changes the membership only after it has committed an entry of its own term.
 // - Replicas that have applied the same index have the same state.
-// - A read sees all that was committed when it was asked for.
+// - A read observes every entry that was committed before it was requested.
 #pragma once
 
 #include <cstdint>
@@ -24,10 +23,10 @@
 
 namespace vow::sim {
 
-// One process, as a checker sees it.
+// The checker's view of one node process.
 struct NodeView {
   NodeId id;
-  std::uint64_t life = 0;  // no two processes have the same
+  std::uint64_t life = 0;  // distinguishes the processes of one node
   const node::Node& node;
   const Program& program;
 };
@@ -36,30 +35,30 @@ class SafetyChecker {
  public:
   using PromisedLogs = std::map<NodeId, Promised>;
 
-  // `logs`: of all nodes there ever were. What a lost disk had held counts: it was there when it was
-  // acknowledged.
+  // `logs` covers every node that ever existed. The contents of a lost disk still count, because they were
+  // durable when they were acknowledged.
   SafetyChecker(World& world, const PromisedLogs& logs) : world_(world), logs_(logs) {}
 
   void started(const NodeView& view);
   void ended(NodeId node) { seen_.erase(node); }
-  // After anything that may have changed the node.
+  // Checks the node. Call it after every event that may have changed the node.
   void look(const NodeView& view);
   void applying(const NodeView& view, storage::LogPosition at);
-  // The digest of the state is this at that index.
+  // Compares the digest with those of other replicas at the same index.
   void applied_to(NodeId node, storage::LogPosition at, std::uint64_t digest);
   void sent(const node::PeerMessage& message);
-  // `committed`: when it was asked for.
+  // Checks a read. `committed` is the commit index when the read was requested.
   void read_answered(const node::Node& node, NodeId at, Index committed) const;
 
   [[nodiscard]] Index committed() const { return committed_; }
-  // The newest committed configuration.
+  // Returns the latest committed configuration.
   [[nodiscard]] const raft::Configuration& configuration() const { return configuration_; }
   [[nodiscard]] Index configuration_at() const { return configuration_at_; }
-  // Those of later entries, of any log there ever was: each of them may yet be committed.
+  // Returns the later configurations that appeared in any log. Each of them may still commit.
   [[nodiscard]] const std::vector<std::pair<Index, raft::Configuration>>& possible_configurations() const {
     return possible_configurations_;
   }
-  // What the first members all begin with, and where.
+  // Sets the initial configuration and log position.
   void begin_with(const raft::Configuration& configuration, storage::LogPosition at) {
     configuration_ = configuration;
     committed_ = configuration_at_ = at.index;
@@ -69,10 +68,10 @@ class SafetyChecker {
   struct Committed {
     Term term;
     storage::EntryKind kind;
-    std::uint64_t sum;  // of the payload
-    Term in_term;       // of the leader that committed it
+    std::uint64_t sum;  // checksum of the payload
+    Term in_term;       // term of the leader that committed the entry
   };
-  // What was last seen of one process.
+  // The last observed state of one process.
   struct Seen {
     std::uint64_t life = 0;
     raft::Leadership leadership;

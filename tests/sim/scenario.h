@@ -1,4 +1,4 @@
-// One kind of world: what runs on the nodes, who uses it, and what must hold of what they were told.
+// A scenario: the program on the nodes, its workload, and the checks on the workload's results.
 #pragma once
 
 #include <memory>
@@ -13,7 +13,7 @@ namespace vow::sim {
 
 class Scenario : public Programs {
  public:
-  // What the users of a run have to do with.
+  // The parts of the simulation that a workload uses.
   struct Stage {
     World& world;
     Network& network;
@@ -22,17 +22,17 @@ class Scenario : public Programs {
   };
 
   virtual void begin(const Stage& stage) = 0;
-  // All faults have ended: from now on everybody must come to an end.
+  // Starts the liveness phase: faults have stopped, and all work must finish.
   virtual void settle() = 0;
-  // Who has not yet, in words; none if everybody has.
+  // Describes some unfinished work, or returns nullopt if there is none.
   [[nodiscard]] virtual std::optional<std::string> what_is_missing() = 0;
-  // Of it, what those who use the nodes wait for.
+  // Like pending_work(), but only for work that clients wait for.
   [[nodiscard]] virtual std::optional<std::string> what_users_miss() const = 0;
-  // At the very end. Throws a Violation.
+  // Runs the final checks. Throws Violation.
   virtual void check_end() = 0;
 };
 
-// Registers, whose clients' answers must be linearizable; or transactions over databases.
+// Creates the scenario that the world's options select.
 [[nodiscard]] std::unique_ptr<Scenario> make_scenario(World& world);
 
 }  // namespace vow::sim

@@ -9,14 +9,14 @@ namespace {
 
 constexpr std::uint64_t seeds_each = 24;
 
-// What is broken during the phase of safety can be looked for there alone.
+// Returns the time of the failure if it occurred in the safety phase. Candidate runs can stop there.
 std::optional<Time> horizon(const Failing& found) {
   const Options options = draw_options(found.job.seed, found.job.restrictions);
   const Time ended = found.result.counters.virtual_us;
   return ended < options.safety ? std::optional(ended) : std::nullopt;
 }
 
-// The shortest failure among the given seed and some others.
+// Returns the shortest failure among the given seed and some random ones.
 std::optional<Failing> shortest(const Job& job, const RunnerOptions& options) {
   std::vector<Job> jobs = {job};
   Random random(job.seed);
@@ -49,7 +49,7 @@ std::vector<Restrictions> narrower(const Restrictions& from) {
 
 Failing shrink(Failing found, const RunnerOptions& options, std::chrono::seconds limit) {
   const auto end = std::chrono::steady_clock::now() + limit;
-  // Each restriction is tried on top of those that were kept.
+  // Try each restriction in addition to those already accepted.
   for (const Restrictions& step : narrower({})) {
     if (std::chrono::steady_clock::now() > end) break;
     Job job = found.job;

@@ -1,5 +1,4 @@
-// From a seed that fails to a shorter run that fails: with fewer kinds of faults and fewer nodes, and with
-// whichever seed then fails first.
+// Minimizes a failing run by trying fewer kinds of faults, fewer nodes and other seeds.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
-// The disk port of a node in virtual time, over the real stores: two lanes, each busy for a while with each
-// thing it does. What the log lane is given while it is busy becomes one batch, as on the disk's own thread.
+// A node::Disk in virtual time on top of the real stores. It has one lane for the log and one for snapshots.
+// Log jobs submitted while their lane is busy form one batch, as on the real disk thread.
 #pragma once
 
 #include <deque>
@@ -21,25 +21,25 @@ class SimDisk final : public node::Disk {
     storage::SnapshotStore& snapshots;
   };
 
-  // `deliver` gets the events, never within a call.
+  // `deliver` receives the completion events, always asynchronously.
   SimDisk(World& world, Random random, Stores stores, Deliver deliver);
 
   void submit(node::LogJob job) override;
   void submit(node::SnapshotJob job) override;
   void retry_log() override;
 
-  // Everything takes this much longer.
+  // Multiplies all latencies by `factor`.
   void set_slowness(std::uint64_t factor) { slowness_ = factor; }
 
-  // Nothing that it does comes to an end until it no longer hangs.
+  // Delays all completions until `hangs` is cleared.
   void set_hangs(bool hangs);
 
   [[nodiscard]] bool is_writing_log() const { return log_busy_; }
   [[nodiscard]] bool is_at_snapshot() const { return snapshot_busy_; }
-  // For crashes in the middle: does now what the lane is busy with, whose events nobody will hear.
+  // Execute the lane's current job immediately and discard its event, to simulate a crash during the job.
   void rush_log();
   void rush_snapshot();
-  // The process is gone: nothing is done or delivered any more.
+  // Cancels all pending work and events when the process dies.
   void die() { *alive_ = false; }
 
  private:
@@ -57,13 +57,13 @@ class SimDisk final : public node::Disk {
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::uint64_t slowness_ = 1;
   bool hangs_ = false;
-  std::vector<void (SimDisk::*)()> overdue_;  // what would have ended meanwhile
+  std::vector<void (SimDisk::*)()> overdue_;  // completions delayed by a hang
 
-  std::vector<node::LogJob> waiting_;  // for the write that is running, or for room
+  std::vector<node::LogJob> waiting_;  // waiting for the current write or for disk space
   std::vector<node::LogJob> running_;
   bool log_busy_ = false;
   bool log_refused_ = false;
-  std::deque<node::SnapshotJob> snapshot_jobs_;  // the first is running, if busy
+  std::deque<node::SnapshotJob> snapshot_jobs_;  // the first one is in flight if snapshot_busy_
   bool snapshot_busy_ = false;
 };
 

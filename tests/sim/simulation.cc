@@ -60,15 +60,15 @@ class Simulation {
 
  private:
   void settle() {
-    until_nothing_is_missing("when faults stop, everything is finished within a bound",
+    until_nothing_is_missing("all work finishes within a time limit after faults stop",
                              [this] { return what_is_missing(); });
   }
 
-  // Whoever uses the nodes comes to an end though the one that led hangs all the time.
+  // Checks that clients finish while the leader's disk hangs.
   void settle_without_leaders_disk() {
     Host* const hung = nemesis_.hang_leader();
     if (hung == nullptr) return;
-    until_nothing_is_missing("the nodes go on without the leader's disk",
+    until_nothing_is_missing("the cluster makes progress while the leader's disk hangs",
                              [this] { return scenario_->what_users_miss(); });
     if (!hung->leads()) world_.happened(Rare::hung_leader_replaced);
     hung->heal();
@@ -93,7 +93,7 @@ class Simulation {
     if (members.joint()) return "the configuration is still joint";
     for (const NodeId id : members.members()) {
       const Host* host = cluster_.host(id);
-      if (host->state() != Host::State::running) return fmt::format("node {} does not run", id.value());
+      if (host->state() != Host::State::running) return fmt::format("node {} is not running", id.value());
       if (host->node()->applied().index < cluster_.checker().committed()) {
         return fmt::format("node {} has applied {} of {}", id.value(), host->node()->applied().index.value(),
                            cluster_.checker().committed().value());
@@ -123,7 +123,7 @@ RunResult run_seed(std::uint64_t seed, const Restrictions& restrictions, std::FI
     check = violation.check();
     what = violation.what();
   } catch (const CheckFailed& failed) {
-    check = "the product's own checks hold";
+    check = "assertions in the production code hold";
     what = failed.what();
   }
   RunResult result = simulation.result();

@@ -1,5 +1,5 @@
-// One seed's run: first a phase of safety, in which everything drawn goes wrong, then one of liveness, in
-// which nothing does, and all must be finished within a bound.
+// Runs one seed: a safety phase with faults, then a fault-free liveness phase in which all work must finish
+// within a time limit.
 #pragma once
 
 #include <cstdint>
@@ -15,14 +15,15 @@ namespace vow::sim {
 struct RunResult {
   std::uint64_t seed = 0;
   bool failed = false;
-  std::string check;  // the promise that was broken, in words
-  std::string what;   // and how
+  std::string check;  // the violated invariant
+  std::string what;   // details of the violation
   std::uint64_t trace_hash = 0;
   Counters counters;
   Sometimes::Counts rare{};
 };
 
-// `trace_out`: where the readable trace goes, if anywhere. Failed checks of the product must throw (check.h).
+// Runs a seed, and writes its trace to `trace_out` unless that is null. Requires make_checks_throw()
+// (check.h).
 [[nodiscard]] RunResult run_seed(std::uint64_t seed, const Restrictions& restrictions = {},
                                  std::FILE* trace_out = nullptr);
 

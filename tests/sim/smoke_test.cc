@@ -1,5 +1,4 @@
-// A quick look at whole runs: seeds that are always the same, seeds that once failed, and the simulator's own
-// promise, that a seed says everything about its run.
+// Quick whole-run tests: fixed seeds, regression seeds, and determinism.
 #include <fstream>
 #include <set>
 #include <sstream>
@@ -23,7 +22,7 @@ Report run_all(const std::vector<Job>& jobs) {
   return report;
 }
 
-TEST(SimSmoke, TheFirstSeedsKeepAllPromisesAndAreNotIdle) {
+TEST(SimSmoke, FixedSeedsPassAndDoWork) {
   std::vector<Job> jobs;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) jobs.push_back({seed, {}});
   const Counters counters = run_all(jobs).counters();
@@ -37,7 +36,7 @@ TEST(SimSmoke, TheFirstSeedsKeepAllPromisesAndAreNotIdle) {
   EXPECT_GE(counters.membership_changes, 20u);
 }
 
-TEST(SimSmoke, SeedsThatOnceFailedKeepAllPromises) {
+TEST(SimSmoke, RegressionSeedsPass) {
   std::ifstream file("tests/sim/regressions.txt");
   ASSERT_TRUE(file.is_open());
   std::vector<Job> jobs;
@@ -49,7 +48,7 @@ TEST(SimSmoke, SeedsThatOnceFailedKeepAllPromises) {
   EXPECT_EQ(run_all(jobs).seeds(), jobs.size());
 }
 
-TEST(SimSmoke, ASeedThatTakesTooLongByEitherClockFails) {
+TEST(SimSmoke, SeedFailsOnTimeLimit) {
   constexpr std::chrono::milliseconds moment(1);
   for (const auto& options :
        {RunnerOptions{.seed_limit = moment}, RunnerOptions{.wall_clock_limit = moment}}) {
@@ -58,11 +57,11 @@ TEST(SimSmoke, ASeedThatTakesTooLongByEitherClockFails) {
       check = result.check;
       return true;
     });
-    EXPECT_EQ(check, "a seed's run ends");
+    EXPECT_EQ(check, "a run terminates");
   }
 }
 
-TEST(SimSmoke, ASeedRunTwiceGivesTheSameTrace) {
+TEST(SimSmoke, SameSeedGivesSameTrace) {
   make_checks_throw();
   std::set<std::uint64_t> hashes;
   for (const std::uint64_t which : {0, 1, 2, 3}) {

@@ -1,6 +1,5 @@
-// What must happen now and then for a run to mean anything. A simulator whose faults have gone blind finds
-// nothing and says that all is well; so each rare event has a name here, and a run of enough seeds in which
-// one of them never happened has failed.
+// Coverage of rare events ("sometimes" assertions). A simulator whose faults no longer reach a code path
+// passes without testing it, so a large enough batch of seeds fails if one of these events never occurred.
 #pragma once
 
 #include <array>
@@ -12,13 +11,13 @@
 namespace vow::sim {
 
 enum class Rare : std::uint8_t {
-#define VOW_RARE(name, words) name,
+#define VOW_RARE(name, description) name,
 #include "tests/sim/sometimes.def"
 #undef VOW_RARE
 };
 
 inline constexpr const char* rare_words[] = {
-#define VOW_RARE(name, words) words,
+#define VOW_RARE(name, description) description,
 #include "tests/sim/sometimes.def"
 #undef VOW_RARE
 };
@@ -34,7 +33,7 @@ class Sometimes {
   }
   [[nodiscard]] const Counts& counts() const { return counts_; }
   [[nodiscard]] std::uint64_t count(Rare rare) const { return counts_[static_cast<std::size_t>(rare)]; }
-  // In words.
+  // Returns the descriptions of the events that never occurred.
   [[nodiscard]] std::vector<std::string> never_happened() const {
     std::vector<std::string> words;
     for (std::size_t i = 0; i < rare_count; ++i)

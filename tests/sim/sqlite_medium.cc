@@ -15,7 +15,7 @@ using storage::SqliteLogStore;
 using testing::FaultyDisk;
 using testing::Trouble;
 
-// Small, so that the entries fill many pages and checkpoints come often.
+// Small sizes, so that entries span many pages and checkpoints are frequent.
 constexpr storage::LogGeometry geometry{.page_bytes = 1024, .wal_bytes = 64u << 10};
 
 class SqliteOnFaultyDisk final : public LogMedium {
@@ -68,8 +68,7 @@ std::unique_ptr<LogMedium> sqlite_medium(Random random) {
   return std::make_unique<SqliteOnFaultyDisk>(random);
 }
 
-// Any file is as likely as another, and bytes that hold something are likelier than zeros: most of a disk is
-// room that nobody misses.
+// Picks a file uniformly, and prefers non-zero bytes because most of a file is unused space.
 bool flip_any_bit(FaultyDisk& disk, Random& random) {
   constexpr int tries = 8;
   std::vector<std::string> names = disk.names();

@@ -1,5 +1,5 @@
-// What happened, one line for each event. The hash over all lines is the run's fingerprint: the same seed
-// must give the same one. The lines themselves are kept by nobody unless somebody wants to read them.
+// The event trace of a run. The hash of all lines is the run's fingerprint, which must be the same for the
+// same seed. The lines are not stored.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@ namespace vow::sim {
 
 class Trace {
  public:
-  // `out`: where the lines go; null if nobody reads them.
+  // Writes the lines to `out` unless it is null.
   Trace(const EventQueue& clock, std::FILE* out) : clock_(clock), out_(out) {}
 
   template <class... Args>

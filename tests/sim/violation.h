@@ -1,4 +1,4 @@
-// A promise that was found broken. It ends the run of its seed.
+// An invariant violation, which ends the run.
 #pragma once
 
 #include <stdexcept>
@@ -9,7 +9,7 @@ namespace vow::sim {
 
 class Violation : public std::runtime_error {
  public:
-  // `check` names the promise in words; `what` says how it was broken.
+  // `check` states the invariant; `details` describes how it was violated.
   Violation(std::string check, const std::string& what)
       : std::runtime_error(what), check_(std::move(check)) {}
   [[nodiscard]] const std::string& check() const { return check_; }

@@ -105,7 +105,7 @@ void Workload::submit(std::size_t who, node::Node& node, NodeId at) {
   const std::uint64_t attempt = ledger_.begin();
   client.attempts.push_back(attempt);
   const Operation operation = client.operation;
-  world_.trace.line("client {} asks node {} for attempt {}", client.name, at.value(), attempt);
+  world_.trace.line("client {} sends node {} attempt {}", client.name, at.value(), attempt);
   const std::uint32_t padding =
       static_cast<std::uint32_t>(random_.below(world_.options.workload.padding_max + 1));
   node.submit(Payload(encode(Command{attempt, operation, padding})),
@@ -120,7 +120,7 @@ void Workload::submit(std::size_t who, node::Node& node, NodeId at) {
                   ledger_.done(attempt, result.at);
                   const auto answered = decode_answer(result.answer);
                   if (!answered)
-                    throw Violation("the machine's answer reaches the client", "it cannot be read");
+                    throw Violation("the state machine's result reaches the client", "cannot decode the result");
                   reply.answer.swapped = answered->swapped;
                   reply.answer.found = answered->found;
                 }
@@ -149,7 +149,7 @@ void Workload::read(std::size_t who, node::Node& node, NodeId at) {
       });
 }
 
-// On the node's side: the answer sets out for the client.
+// Sends the reply from the node to the client.
 void Workload::answer(std::size_t who, std::uint64_t turn, const Reply& reply) {
   if (clients_[who].turn != turn) return;
   if (!finishing_ && random_.chance(world_.options.network.loss)) return;
@@ -224,8 +224,8 @@ void Workload::check_history() {
     if (verdict == Verdict::linearizable) continue;
     throw Violation("the history of each register is linearizable",
                     fmt::format("{} operations on register {}: {}", operations.size(), key,
-                                verdict == Verdict::broken ? "no order explains the answers"
-                                                           : "the search took too many steps to tell"));
+                                verdict == Verdict::broken ? "no valid order exists"
+                                                           : "the search reached its step limit"));
   }
 }
 

@@ -1,6 +1,6 @@
-// The clients. Each does one thing at a time, asks whichever node it believes to lead, tries again where it
-// was refused, and does not wait for ever: an operation without an answer is unknown, and its client goes on
-// under a new name.
+// The clients of the register scenario. Each runs one operation at a time against the presumed leader and
+// retries if it is rejected. After a timeout, the operation counts as unknown and the client continues under
+// a new id.
 #pragma once
 
 #include <map>
@@ -18,21 +18,21 @@ class Workload {
   Workload(World& world, Cluster& cluster, Ledger& ledger, Random random);
 
   void begin();
-  // The last phase: each client is through once this many more of its operations are done.
+  // Starts the final phase, in which each client must complete this many more operations.
   void finish_with(std::uint64_t operations);
   [[nodiscard]] bool is_through() const;
 
-  // Throws a Violation if the history is not linearizable.
+  // Throws Violation if the history is not linearizable.
   void check_history();
 
  private:
   struct Client {
     std::uint64_t name = 0;
-    std::uint64_t turn = 0;  // grows with every operation, so that late answers are told apart
+    std::uint64_t turn = 0;  // incremented per operation, to detect late responses
     Operation operation;
     History::Id id = 0;
     bool busy = false;
-    bool in_doubt = false;  // a try was sent and not answered
+    bool in_doubt = false;  // an attempt has no response yet
     std::vector<std::uint64_t> attempts;
     NodeId target;
     std::map<Key, Value> seen;
@@ -41,7 +41,7 @@ class Workload {
   struct Reply {
     node::Outcome outcome = node::Outcome::unknown;
     Operation answer;
-    NodeId leader;  // if refused: whom to ask instead, if known
+    NodeId leader;  // on rejection: the leader, if known
   };
 
   void next_operation(std::size_t who, Time delay);

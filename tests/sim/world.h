@@ -1,4 +1,4 @@
-// What all parts of one run share.
+// State shared by all components of a run.
 #pragma once
 
 #include <cstdio>
@@ -21,7 +21,7 @@ struct World {
   Trace trace;
   Sometimes sometimes;
   Counters counters;
-  // Time that passed in one moment for all clocks alike, as if everything had slept.
+  // Total time skipped by all clocks together, as if every machine had been suspended.
   Time leapt = 0;
 
   void happened(Rare rare) { sometimes.happened(rare); }

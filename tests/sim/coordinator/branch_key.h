@@ -1,4 +1,4 @@
-// What names a prepared branch in databases: one preparing of one branch of one transaction.
+// The identifier of a prepared branch in a database: one preparation of one branch of a transaction.
 #pragma once
 
 #include <compare>
@@ -19,7 +19,7 @@ struct BranchKey {
   auto operator<=>(const BranchKey&) const = default;
 };
 
-// For traces: within a run, these tell transactions apart.
+// Return short names for traces, which are unique within a run.
 [[nodiscard]] inline std::string brief(const txn::Xid& xid) {
   return fmt::format("t{}.s{}.{}", xid.term, xid.session, xid.sequence);
 }

@@ -11,7 +11,7 @@ namespace {
 using services::NodeCoordinator;
 using services::Problem;
 
-// Client addresses are the ids of their nodes.
+// In the simulator, a node's client address is its id.
 NodeId node_at(const std::string& address) {
   std::uint64_t id = 0;
   std::from_chars(address.data(), address.data() + address.size(), id);
@@ -57,7 +57,7 @@ void Client::ask(NodeId to, Time patience, Request<T> request, std::function<voi
   });
 }
 
-// For the calls of a Locker.
+// Instantiations for LockClient.
 template void Client::ask(NodeId, Time, Request<Result<wire::Lease, Problem>>,
                           std::function<void(std::optional<Result<wire::Lease, Problem>>)>);
 template void Client::ask(NodeId, Time, Request<Result<wire::LockAnswer, Problem>>,
@@ -260,8 +260,8 @@ void Client::poll() {
       [this](const std::optional<Polled>& answer) { polled(answer); });
 }
 
-// Without an answer it asks once more: a session is lost only when somebody says so, or when another term
-// answers, which knows its number as somebody else's.
+// Polls again after a timeout. The session is lost only if the poll is rejected or the response comes from
+// another term, in which the session number belongs to a different client.
 void Client::polled(const std::optional<Result<services::Polled, Problem>>& polled) {
   if (polled && !polled->ok()) {
     world_.happened(Rare::session_lost);

@@ -1,6 +1,5 @@
-// A process with a session: whom it believes to lead, what it knows of the leader's clock, and every call
-// that the SDK makes. What nodes answer is told to the checker where they answer it, whether it arrives or
-// not.
+// A process that uses the coordinator as the SDK does: it keeps a session, tracks the leader and its clock,
+// and sends requests. Responses are passed to the checker at the node, whether or not they reach the client.
 #pragma once
 
 #include <functional>
@@ -28,7 +27,7 @@ class Client : public Process {
     OutcomeChecker& checker;
   };
   struct Habits {
-    Time patience = 0;  // for an answer
+    Time patience = 0;  // for a response
     Time retry = 0;
     std::uint32_t poll_wait_ms = 0;
   };
@@ -54,27 +53,27 @@ class Client : public Process {
                    txn::Asker asker, Answered done);
   void begin_transaction(std::uint32_t timeout_s, std::function<void(std::optional<txn::Xid>)> done);
   void report(const std::vector<services::Report>& reports);
-  // How far a saga is whose steps this process adds; none: nobody has said so.
+  // Receives the status of a dynamic saga, or nullopt if the request failed.
   using SagaHeard = std::function<void(const std::optional<services::SagaStands>&)>;
   void add_step(const sagas::AddStep& step, SagaHeard done);
   void end_saga(const sagas::SagaId& saga, const std::optional<std::string>& undo, SagaHeard done);
 
-  // Keeps a session with whoever leads, from now on, and polls.
+  // Maintains a session with the current leader and polls it for commands.
   void keep_session(std::vector<services::Served> serves);
   [[nodiscard]] const std::optional<services::SessionOpened>& session() const { return session_; }
-  // The leader's term clock, as far as it is known here; 0: not at all.
+  // Returns an estimate of the leader's term clock, or 0 if it is unknown.
   [[nodiscard]] std::uint64_t leader_clock_ms() const;
-  // Who leads, as far as is known here.
+  // Returns the presumed leader.
   [[nodiscard]] NodeId contact();
-  // Likewise, but for a slip now and then.
+  // Returns the presumed leader, or occasionally a random node.
   [[nodiscard]] NodeId somebody() { return random_.chance(0.03) ? any_node() : contact(); }
   [[nodiscard]] NodeId any_node();
-  // After an answer that says nothing final: another node may know more.
+  // Forgets the presumed leader, so that the next request goes to a random node.
   void look_elsewhere() { contact_ = NodeId(); }
   void turn_to(NodeId leader) { contact_ = leader; }
 
   virtual void commanded(const services::Command& /*command*/) {}
-  // Under this number the leader knows whether this process is still there.
+  // Returns the id by which the leader tracks whether this process is alive.
   [[nodiscard]] std::uint64_t owner() const { return owner_; }
   void crashed() override;
 
@@ -83,7 +82,7 @@ class Client : public Process {
   const Habits habits_;
 
  private:
-  // An answer, and who leads if the node that gave it does not.
+  // A response with the responding node's view of the leadership.
   template <class T>
   struct Reply {
     T value;
@@ -97,7 +96,7 @@ class Client : public Process {
   void polled(const std::optional<Result<services::Polled, services::Problem>>& polled);
   void learn_clock(std::uint64_t clock_ms);
 
-  // Sagas that have ended are answered with an empty state.
+  // A finished saga is reported with an empty state.
   using SagaRequest = std::function<void(services::NodeCoordinator&, services::SagaStandsDone)>;
   void ask_about_saga(const SagaRequest& request, SagaHeard done);
 

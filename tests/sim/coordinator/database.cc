@@ -34,7 +34,7 @@ void Database::settle_step(const BranchKey& key, bool has_effect, std::function<
   write(key, row, std::move(durable));
 }
 
-// What is written while a sync runs shares the next one.
+// Group commit: writes that arrive during a sync share the next one.
 Time Database::next_sync_end() {
   const Time now = world_.clock.now();
   const Time took = options_.sync_min + random_.below(options_.sync_spread + 1);
@@ -61,7 +61,7 @@ void Database::write(const BranchKey& key, const Row& row, std::function<void()>
   });
 }
 
-// Who asks again for what is gone from here finds nothing.
+// Deletes a committed row after a delay, so that a repeated commit finds nothing.
 void Database::vacuum(const BranchKey& key) {
   if (options_.vacuum_after == 0) return;
   world_.clock.after(options_.vacuum_after, [this, key] {

@@ -1,12 +1,12 @@
-// The database behind a resource. It outlives the processes that use it, and keeps through its own crashes
-// what was durable; what was written and not yet synced is lost then.
+// The database behind a resource. It outlives the processes that use it, and a crash loses only its unsynced
+// writes.
 //
-//             prepare            commit
-//   (none) ──────────▶ prepared ────────▶ committed ──vacuum──▶ (none)
-//                         │ roll back
-//                         └──────────────▶ rolled back
+//              prepare            commit
+//    (none) ──────────▶ prepared ────────▶ committed ──vacuum──▶ (none)
+//                          │ roll back
+//                          └──────────────▶ rolled back
 //
-// Work that is not prepared belongs to a connection, and ends with it: epoch() tells that all are gone.
+// Unprepared work belongs to a connection. A crash closes all connections and increments epoch().
 #pragma once
 
 #include <cstdint>
@@ -26,8 +26,8 @@ enum class Standing : std::uint8_t { prepared, committed, rolled_back };
 
 struct Row {
   Standing standing = Standing::prepared;
-  std::uint64_t enlistment = 0;  // under which it was prepared; 0: none
-  NodeId owner;                  // who prepared it
+  std::uint64_t enlistment = 0;  // the enlistment that prepared the row, or 0
+  NodeId owner;                  // the process that prepared the row
   Time since = 0;
 };
 
@@ -36,7 +36,7 @@ class Database {
   struct Options {
     Time sync_min = 0;
     Time sync_spread = 0;
-    Time vacuum_after = 0;  // 0: never
+    Time vacuum_after = 0;  // 0 disables vacuum
   };
 
   Database(World& world, OutcomeChecker& checker, std::string resource, const Options& options, Random random)
@@ -46,31 +46,32 @@ class Database {
         options_(options),
         random_(random) {}
 
-  // Each becomes visible at once and durable later; then `durable` is called, unless the database crashed.
+  // Each write is visible immediately. `durable` is called after it is synced, unless the database crashes
+  // first.
   void prepare(const BranchKey& key, const Row& row, std::function<void()> durable);
-  // Of what is prepared, or was ended so already. False if nothing is found.
+  // Finish a prepared branch, idempotently. Return false if the row does not exist.
   [[nodiscard]] bool commit(const BranchKey& key, std::function<void()> durable);
   [[nodiscard]] bool roll_back(const BranchKey& key, std::function<void()> durable);
 
-  // Of a saga's step: it has its effect now, or has none and never will.
+  // Records that a saga step has taken effect, or that it has no effect and never will.
   void settle_step(const BranchKey& key, bool has_effect, std::function<void()> durable);
 
   [[nodiscard]] const Row* find(const BranchKey& key) const;
-  // The newest preparing of a branch that was not rolled back; null if there is none.
+  // Returns the latest preparation of the branch that was not rolled back, or null.
   [[nodiscard]] const BranchKey* find_branch(const txn::Xid& xid, const txn::BranchName& branch) const;
   [[nodiscard]] std::vector<BranchKey> prepared() const;
 
-  // Loses what is not durable, and all connections.
+  // Drops unsynced writes and all connections.
   void crash();
   [[nodiscard]] std::uint64_t epoch() const { return epoch_; }
   [[nodiscard]] const std::string& resource() const { return resource_; }
 
-  // A fault that keeps a branch from its end, and its repair.
+  // Prevents a branch from finishing until repair() or force().
   void get_stuck(const BranchKey& key) { stuck_.insert(key); }
   [[nodiscard]] bool is_stuck(const BranchKey& key) const { return stuck_.contains(key); }
   [[nodiscard]] const std::set<BranchKey>& stuck() const { return stuck_; }
   void repair() { stuck_.clear(); }
-  // By hand, whatever was decided.
+  // Finishes a branch manually, regardless of the decision.
   void force(const BranchKey& key, bool committed);
 
  private:
@@ -88,7 +89,7 @@ class Database {
   Rows visible_;
   Rows durable_;
   std::set<BranchKey> stuck_;
-  // Of the sync that runs, and of the one after it if something waits for it.
+  // End times of the current sync and of the next one, if a write waits for it.
   Time sync_ends_ = 0;
   Time next_sync_ends_ = 0;
   std::size_t unsynced_ = 0;

@@ -13,9 +13,9 @@ using test::xid_of;
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
-class TheDatabase : public ::testing::Test {
+class DatabaseTest : public ::testing::Test {
  protected:
-  TheDatabase() { checker.applying({Index(1), test::term}, test::decide(xid_of(), {preparation("a")})); }
+  DatabaseTest() { checker.applying({Index(1), test::term}, test::decide(xid_of(), {preparation("a")})); }
   void prepare(const BranchKey& key) {
     database.prepare(key, Row{Standing::prepared, 0, NodeId(1), world.clock.now()}, {});
   }
@@ -27,7 +27,7 @@ class TheDatabase : public ::testing::Test {
       world, checker, "r", {.sync_min = 10, .sync_spread = 0, .vacuum_after = second}, Random(1)};
 };
 
-TEST_F(TheDatabase, ShowsAWriteAtOnceAndSaysWhenItIsDurable) {
+TEST_F(DatabaseTest, WriteIsVisibleBeforeItIsDurable) {
   bool durable = false;
   database.prepare(key_of("a"), {}, [&] { durable = true; });
   EXPECT_THAT(database.prepared(), ElementsAre(key_of("a")));
@@ -36,7 +36,7 @@ TEST_F(TheDatabase, ShowsAWriteAtOnceAndSaysWhenItIsDurable) {
   EXPECT_TRUE(durable);
 }
 
-TEST_F(TheDatabase, SharesTheNextSyncAmongAllThatComeDuringOne) {
+TEST_F(DatabaseTest, GroupsWritesIntoNextSync) {
   std::vector<Time> durable;
   const auto note = [&] { durable.push_back(world.clock.now()); };
   database.prepare(key_of("a"), {}, note);
@@ -50,7 +50,7 @@ TEST_F(TheDatabase, SharesTheNextSyncAmongAllThatComeDuringOne) {
   EXPECT_THAT(durable, ElementsAre(10, 20, 20, 30));
 }
 
-TEST_F(TheDatabase, LosesInACrashWhatIsNotDurable) {
+TEST_F(DatabaseTest, CrashLosesUnsyncedPrepare) {
   bool durable = false;
   database.prepare(key_of("a"), {}, [&] { durable = true; });
   pass(9);
@@ -60,7 +60,7 @@ TEST_F(TheDatabase, LosesInACrashWhatIsNotDurable) {
   EXPECT_THAT(database.prepared(), IsEmpty());
 }
 
-TEST_F(TheDatabase, ComesBackPreparedIfTheCommitWasNotDurable) {
+TEST_F(DatabaseTest, CrashRevertsUnsyncedCommit) {
   prepare(key_of("a"));
   pass(10);
   EXPECT_TRUE(database.commit(key_of("a"), {}));
@@ -70,7 +70,7 @@ TEST_F(TheDatabase, ComesBackPreparedIfTheCommitWasNotDurable) {
   EXPECT_FALSE(checker.is_durably_committed(key_of("a")));
 }
 
-TEST_F(TheDatabase, KeepsThroughACrashWhatIsDurable) {
+TEST_F(DatabaseTest, CrashKeepsDurableCommit) {
   prepare(key_of("a"));
   EXPECT_TRUE(database.commit(key_of("a"), {}));
   pass(20);
@@ -79,21 +79,21 @@ TEST_F(TheDatabase, KeepsThroughACrashWhatIsDurable) {
   EXPECT_TRUE(checker.is_durably_committed(key_of("a")));
 }
 
-TEST_F(TheDatabase, EndsConnectionsInACrash) {
+TEST_F(DatabaseTest, CrashClosesConnections) {
   const std::uint64_t before = database.epoch();
   database.crash();
   EXPECT_NE(database.epoch(), before);
 }
 
-TEST_F(TheDatabase, ClearsAwayWhatHasBeenCommittedForLong) {
+TEST_F(DatabaseTest, VacuumsCommittedRows) {
   prepare(key_of("a"));
   EXPECT_TRUE(database.commit(key_of("a"), {}));
   pass(2 * second);
   EXPECT_EQ(database.find(key_of("a")), nullptr);
-  EXPECT_FALSE(database.commit(key_of("a"), {})) << "nothing is found";
+  EXPECT_FALSE(database.commit(key_of("the row was vacuumed"), {})) << "nothing is found";
 }
 
-TEST_F(TheDatabase, FindsTheNewestPreparingOfABranchThatStands) {
+TEST_F(DatabaseTest, FindsLatestLivePreparation) {
   prepare(key_of("b", 1));
   pass(second);
   prepare(key_of("b", 2));
@@ -104,7 +104,7 @@ TEST_F(TheDatabase, FindsTheNewestPreparingOfABranchThatStands) {
   EXPECT_EQ(database.find_branch(xid_of(), preparation("c").branch), nullptr);
 }
 
-TEST_F(TheDatabase, IsEndedByHandWhateverWasDecided) {
+TEST_F(DatabaseTest, ForceOverridesDecision) {
   prepare(key_of("a"));
   database.get_stuck(key_of("a"));
   database.force(key_of("a"), false);

@@ -34,7 +34,7 @@ void Initiator::next(Time delay) {
   after(delay, [this] { begin(); });
 }
 
-// From a session it names its transactions by itself.
+// With a session, the initiator generates xids locally.
 void Initiator::begin() {
   if (is_through()) return;
   ++turn_;
@@ -84,7 +84,7 @@ void Initiator::begun(const txn::Xid& xid) {
     now_.programs.emplace_back();
     if (!random_.chance(0.3)) continue;
     now_.sagas.back().owner = owner();
-    now_.sagas.back().timeout_ms = random_.between(5'000, 40'000);  // its process may be gone before
+    now_.sagas.back().timeout_ms = random_.between(5'000, 40'000);  // the owner may crash before it completes the saga
     now_.programs.back() = std::exchange(now_.sagas.back().steps, {});
   }
   for (std::size_t nth = 0; nth < count; ++nth) make_call(turn_, nth);
@@ -94,7 +94,7 @@ sagas::Definition Initiator::draw_saga() {
   sagas::Definition drawn{
       .name = "drawn", .input = {}, .steps = {}, .timeout_ms = random_.between(200, 20'000)};
   const std::size_t count = random_.between(1, 4);
-  const std::size_t pivot = random_.below(count * 2);  // often there is none
+  const std::size_t pivot = random_.below(count * 2);  // often out of range: no pivot
   for (std::size_t nth = 0; nth < count; ++nth) {
     Participant* const at = business_.participants[random_.below(business_.participants.size())];
     sagas::Step step{.name = fmt::format("s{}", nth),
@@ -107,7 +107,7 @@ sagas::Definition Initiator::draw_saga() {
                                .first_pause_ms = random_.between(1, 100),
                                .longest_pause_ms = 1'000}};
     if (pivot >= count && random_.chance(0.1)) step.compensate = "";
-    // Beside the step before it, or behind it. With a pivot, all are in a row.
+    // A step runs after or in parallel with the previous one. With a pivot, all steps are sequential.
     if (nth > 0 && (pivot < count || random_.chance(0.6))) step.after = {nth - 1};
     drawn.steps.push_back(std::move(step));
   }
@@ -130,7 +130,7 @@ WorkRequest Initiator::draw_request(const txn::Xid& xid, std::size_t nth) {
   return request;
 }
 
-// A repeated call may reach another instance, which knows nothing of the first.
+// A retried call may reach another instance, which knows nothing of the first attempt.
 Participant* Initiator::another_instance(Participant* known) {
   if (!random_.chance(0.4)) return known;
   std::vector<Participant*> instances;
@@ -175,7 +175,7 @@ void Initiator::send_call(const Call& call, std::function<void(std::optional<Wor
       std::move(done));
 }
 
-// Some do not wait for all that they called, and commit what they know of.
+// Some initiators do not wait for the last call, and commit the branches that they know of.
 void Initiator::call_ended() {
   std::vector<Call*> missing;
   for (Call& call : now_.calls) {
@@ -189,7 +189,7 @@ void Initiator::call_ended() {
   if (missing.empty()) all_ended();
 }
 
-// A call without an answer may have left a branch that nobody knows of: such a transaction is rolled back.
+// A call without a reply may have left an unknown branch, so the transaction is rolled back.
 void Initiator::all_ended() {
   if (gives_up()) {
     world_.happened(Rare::initiator_gave_up);
@@ -273,7 +273,7 @@ void Initiator::ended(const std::optional<txn::Answer>& answer) {
     default:
       break;
   }
-  // Whoever has no patience left may still say no; it may be too late for that.
+  // The initiator may switch to a rollback, although the commit may already be decided.
   if (!now_.wants_rollback && random_.chance(manners_.impatience)) now_.wants_rollback = true;
   after(around(random_, habits_.retry), [this, turn = turn_] { ask_for_end(turn); });
 }

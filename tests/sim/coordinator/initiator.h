@@ -1,9 +1,9 @@
-// A process that begins transactions, calls participants, and asks for the end; as the SDK does it, and as
-// people use it. It may die anywhere.
+// A process that begins transactions, calls participants, and commits or rolls back. It models both the SDK
+// and the mistakes of applications, and may crash at any point.
 //
-//   begin ──▶ calling ──all answered──▶ committing ──committed, rolled back, nothing to commit──▶ over
-//                │                          │ no patience: now and then it would rather
-//                └──one is missing──▶ rolling back
+//    begin ──▶ calling ──all replied──▶ committing ──committed, rolled back, nothing to commit──▶ finished
+//                 │                          │ sometimes, after a response that is not final
+//                 └──a call failed──▶ rolling back
 #pragma once
 
 #include <cstdint>
@@ -15,10 +15,10 @@
 
 namespace vow::sim::coordinator {
 
-// What all initiators of a run have to do with.
+// State shared by all clients of a run.
 struct Business {
   std::vector<Participant*> participants;
-  std::vector<txn::Xid> begun;  // every transaction there ever was
+  std::vector<txn::Xid> begun;  // every transaction of the run
 };
 
 class Initiator final : public Client {
@@ -26,17 +26,18 @@ class Initiator final : public Client {
   struct Manners {
     Time think = 0;
     Time call_patience = 0;
-    Time dither = 0;  // before it asks for the end
+    Time dither = 0;  // maximum delay before commit or rollback
     std::uint32_t timeout_s_max = 0;
+    // Probabilities.
     double begin_by_call = 0;
-    double shared = 0;       // branches that several calls share
-    double repeat_late = 0;  // a copy of a call comes seconds later
-    double early_reply = 0;  // of calls that are answered before the vote is taken
-    double impatience = 0;   // after a commit without an answer it would rather roll back
-    double misname = 0;      // commit does not name what was prepared
-    double haste = 0;        // commits before its last call has answered
-    double give_up = 0;      // anywhere
-    double sagas = 0;        // transactions with which some begin
+    double shared = 0;       // a branch is shared by several calls
+    double repeat_late = 0;  // a duplicate of a call arrives seconds later
+    double early_reply = 0;  // a participant replies before its vote is accepted
+    double impatience = 0;   // rolls back after a commit without a final response
+    double misname = 0;      // the commit request lists the wrong preparations
+    double haste = 0;        // commits before the last call has returned
+    double give_up = 0;      // abandons the transaction at any point
+    double sagas = 0;        // the transaction starts a saga
     std::uint32_t wait_finished_ms = 0;
   };
 
@@ -44,11 +45,11 @@ class Initiator final : public Client {
             const Manners& manners, Business& business, Random random)
       : Client(around, id, std::move(name), habits, random), manners_(manners), business_(business) {}
 
-  // The last phase: it is through once this many more of its transactions have ended.
+  // Starts the final phase, in which this many more transactions must finish.
   void finish_with(std::uint64_t transactions);
   [[nodiscard]] bool is_through() const { return finishing_ && owed_ == 0; }
-  // A node has begun to lead. Whoever still waits for the end of a transaction may ask there at once, before
-  // that node has taken up what others decided.
+  // Called when a leader is elected. May retry a pending commit or rollback there immediately, before the
+  // leader has resumed the decisions of earlier terms.
   void ask_again_at(NodeId leader);
 
  private:
@@ -65,11 +66,11 @@ class Initiator final : public Client {
     std::vector<Call> calls;
     std::vector<txn::Preparation> named;
     std::vector<sagas::Definition> sagas;
-    std::vector<std::vector<sagas::Step>> programs;  // of each saga: the steps that this process will add
+    std::vector<std::vector<sagas::Step>> programs;  // per saga: the steps that this process will add
     bool misnamed = false;
     bool is_hasty = false;
     bool wants_rollback = false;
-    bool in_doubt = false;  // a commit was asked for, and its answer was lost or unknown
+    bool in_doubt = false;  // the outcome of a commit request is unknown
     std::uint32_t tries = 0;
   };
 
@@ -89,7 +90,7 @@ class Initiator final : public Client {
   void ask_for_end(std::uint64_t turn);
   void ended(const std::optional<txn::Answer>& answer);
   void over();
-  // A program that adds the steps of its saga, one after the other.
+  // A dynamic saga, whose steps this process adds one at a time.
   struct SagaProgram {
     sagas::SagaId saga;
     std::vector<sagas::Step> steps;
@@ -104,7 +105,7 @@ class Initiator final : public Client {
   bool finishing_ = false;
   std::uint64_t owed_ = 0;
   Transaction now_;
-  std::uint64_t turn_ = 0;  // grows with every transaction
+  std::uint64_t turn_ = 0;  // incremented per transaction
   std::uint32_t sequence_ = 0;
   std::optional<std::pair<Term, txn::SessionNumber>> sequence_of_;
 };

@@ -29,7 +29,7 @@ void LockChecker::applying(storage::LogPosition at, std::string_view command) {
   if (const auto* const release = std::get_if<locks::Release>(record)) seen_.insert(release->request);
   if (const auto* const acquire = std::get_if<locks::Acquire>(record)) {
     if (!seen_.insert(acquire->request).second && is_done)
-      throw Violation("a request for a lock takes effect once", named(acquire->request) + " came back");
+      throw Violation("a lock request takes effect once", named(acquire->request) + " was applied again");
     if (is_done) locks_[acquire->name].queue.push_back({*acquire});
   }
   for (auto& [name, lock] : locks_) check(name, lock);
@@ -48,12 +48,12 @@ void LockChecker::check(const std::string& name, Lock& lock) {
     all_share = all_share && each.shared;
     const std::uint64_t token = replica_.find(each.request)->token;
     if ((token != 0) != (is_first || all_share))
-      throw Violation("a lock is held by the first in its queue, and by those who share it with the first",
+      throw Violation("a lock is held by the head of its queue and the shared requests that directly follow a shared head",
                       fmt::format("{} {} {}", named(each.request), token != 0 ? "holds" : "waits for", name));
     if (std::exchange(each.token, token) == token) continue;
     world_.happened(is_first ? Rare::lock_granted : Rare::lock_shared);
     if (each.shared ? token < lock.last_token : token <= lock.last_token)
-      throw Violation("tokens only rise", fmt::format("{} went from {} to {}", name, lock.last_token, token));
+      throw Violation("fencing tokens increase monotonically", fmt::format("{} went from {} to {}", name, lock.last_token, token));
     lock.last_token = token;
   }
 }
@@ -70,7 +70,7 @@ void LockChecker::check_beliefs() const {
     for (const locks::Request& each : believed()) {
       const locks::Entry* const entry = replica_.find(each);
       if (entry == nullptr || !entry->is_held())
-        throw Violation("a process that believes to hold a lock does", named(each) + " does not");
+        throw Violation("a process that believes it holds a lock does hold it", named(each) + " is not held");
     }
   }
 }
@@ -78,8 +78,8 @@ void LockChecker::check_beliefs() const {
 void LockChecker::check_renewal(Term when_sent, Term answered_in) {
   if (answered_in >= when_sent) return;
   throw Violation(
-      "a leader that is replaced renews no lease",
-      fmt::format("the leader of term {} did in term {}", answered_in.value(), when_sent.value()));
+      "a deposed leader does not renew leases",
+      fmt::format("the leader of term {} renewed a lease in term {}", answered_in.value(), when_sent.value()));
 }
 
 std::uint64_t LockChecker::read(const std::string& name, std::uint64_t token) {
@@ -93,8 +93,8 @@ void LockChecker::write(const std::string& name, std::uint64_t token, std::uint6
   if (token < lock.fence) return world_.happened(Rare::lock_write_fenced_off);
   if (value != ++lock.counter)
     throw Violation(
-        "no write is committed after one under a newer token",
-        fmt::format("{} wrote {} under token {}, where {} was next", name, value, token, lock.counter));
+        "no write commits after one with a newer token",
+        fmt::format("{} wrote {} with token {}, but {} was expected", name, value, token, lock.counter));
 }
 
 }  // namespace vow::sim::coordinator

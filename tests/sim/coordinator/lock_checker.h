@@ -1,11 +1,12 @@
-// What must hold of named locks, checked by somebody who sees the log and all processes at once:
+// Checks the invariants of named locks, with a global view of the log and all processes:
 //
-// - A lock has one holder, or several who share it. They are those who asked first, and nobody waits without need.
-// - Tokens only rise, and a request takes effect once.
-// - A process that believes to hold a lock does, unless a leader's monotonic clock has jumped.
-// - No lease is renewed by a leader that was replaced before the renewal was sent.
-// - Whatever clocks do, a database that compares tokens loses no update.
-// - A transaction keeps its lock until it is committed everywhere, or can never commit.
+// - A lock has one exclusive holder or several shared ones. Grants are in FIFO order, and no request waits
+//   needlessly.
+// - Fencing tokens increase monotonically, and a request takes effect once.
+// - A process that believes it holds a lock does hold it, unless a leader's monotonic clock has jumped.
+// - A leader that was deposed before a renewal was sent does not renew the lease.
+// - A database that checks fencing tokens loses no update, regardless of clocks.
+// - A transaction keeps its lock until all its branches have committed or it can no longer commit.
 #pragma once
 
 #include <functional>
@@ -23,24 +24,24 @@ class LockChecker {
  public:
   LockChecker(World& world, OutcomeChecker& outcomes) : world_(world), outcomes_(outcomes) {}
 
-  // A replica is about to apply this, as others did or will.
+  // Called before any replica applies a command.
   void applying(storage::LogPosition at, std::string_view command);
-  // `believed` returns what one process believes to hold at this moment.
+  // Registers a process. `believed` returns the requests that the process currently considers granted.
   void add_process(std::function<std::vector<locks::Request>()> believed) {
     processes_.push_back(std::move(believed));
   }
   void check_beliefs() const;
-  // The latest term in which a leader has begun its work.
+  // Returns the highest term of an applied command.
   [[nodiscard]] Term term() const { return term_; }
   static void check_renewal(Term when_sent, Term answered_in);
 
-  // A database with one counter for each lock. Both fence first.
+  // Access a database with one counter per lock. Both check the fencing token first.
   [[nodiscard]] std::uint64_t read(const std::string& name, std::uint64_t token);
   void write(const std::string& name, std::uint64_t token, std::uint64_t value);
 
  private:
   struct Lock {
-    std::vector<locks::Entry> queue;  // in the order of the log, as each was seen last
+    std::vector<locks::Entry> queue;  // in log order, with the last observed state of each request
     std::uint64_t last_token = 0;
     std::uint64_t fence = 0;
     std::uint64_t counter = 0;

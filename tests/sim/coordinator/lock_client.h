@@ -1,6 +1,6 @@
-// A process that takes named locks, and keeps its lease as the SDK does. In each round it takes one lock or two, reads what
-// they protect, and writes a while later without asking whether it still holds them. Now and then it also asks for a lock
-// for somebody's transaction, and plays the operator who revokes one.
+// A process that acquires named locks and renews its lease as the SDK does. In each round it acquires one or
+// two locks, reads the data that they protect, and writes it later without checking that it still holds them.
+// It occasionally acquires a lock on behalf of a transaction, or revokes one as an operator would.
 #pragma once
 
 #include <set>
@@ -17,7 +17,7 @@ class Locker final : public Client {
   Locker(const Surroundings& around, NodeId id, std::string name, const Habits& habits, LockChecker& checker,
          const Business& business, Random random);
 
-  // The last phase: it gives up no wait, and is through after two more rounds.
+  // Starts the final phase: two more rounds, in which no wait is abandoned.
   void finish() { rounds_left_ = 2; }
   [[nodiscard]] bool is_through() const { return rounds_left_ == 0; }
 
@@ -31,7 +31,7 @@ class Locker final : public Client {
   void started() override { begin_round(); }
   void crashed() override;
 
-  // `done` gets none unless a leader has carried out the call.
+  // Sends a lock request. `done` receives nullopt unless a leader executed it.
   template <class Asked, class Answer>
   void send(void (services::LockApi::*call)(const Asked&, services::Done<Answer>), Asked request, auto done);
   [[nodiscard]] std::uint64_t now_ms() const { return own_clock_.now().monotonic_ms; }
@@ -47,7 +47,7 @@ class Locker final : public Client {
 
   LockChecker& locks_;
   const Business& business_;
-  MachineClock own_clock_;  // too slow or too fast, but within what leases allow for
+  MachineClock own_clock_;  // drifts within the tolerance of leases
   std::optional<std::uint32_t> rounds_left_;
   std::int32_t ttl_ms_ = 0;
   std::int64_t lease_ = 0;

@@ -57,7 +57,7 @@ void CellNemesis::pause() {
   world_.clock.after(around(random_, 2 * second), [&process] { process.resume(); });
 }
 
-// From some nodes, from all, or in one direction alone.
+// Partitions a process from some or all nodes, possibly in one direction only.
 void CellNemesis::cut_off() {
   Cut cut{{any_process().id()}, {}, true, true};
   if (random_.chance(0.5)) {
@@ -79,7 +79,7 @@ void CellNemesis::crash_database() {
   database.crash();
 }
 
-// By a few percent, which no quartz does.
+// Drifts clocks by a few percent, far more than real oscillators do.
 void CellNemesis::drift() {
   for (Host* host : cluster_.hosts()) host->clock().set_speed(random_.between(970, 1'030));
   any_process().clock().set_speed(random_.between(900, 1'100));
@@ -92,16 +92,16 @@ void CellNemesis::jump_wall() {
   if (random_.chance(0.2)) return misdate(random_.chance(0.3) ? hosts : std::vector{&host});
   const auto ms = static_cast<std::int64_t>(random_.below(600'000));
   const std::int64_t ahead = random_.chance(0.5) ? ms : -ms;
-  world_.trace.line("node {}'s wall clock goes {} ms ahead", host.id().value(), ahead);
+  world_.trace.line("node {}'s wall clock is offset by {} ms", host.id().value(), ahead);
   world_.happened(ahead > 0 ? Rare::wall_jumped_ahead : Rare::wall_jumped_back);
   host.clock().set_wall_ahead(ahead);
 }
 
-// Years ahead, perhaps more than an xid has room for; then right again.
+// Temporarily moves wall clocks years ahead, possibly beyond the range of an xid's timestamp.
 void CellNemesis::misdate(const std::vector<Host*>& hosts) {
   constexpr std::int64_t year_ms = std::int64_t{365} * 24 * 3'600 * 1'000;
   const std::int64_t years = random_.chance(0.5) ? 1'157 : 10;
-  world_.trace.line("the wall clocks of {} nodes go {} years ahead", hosts.size(), years);
+  world_.trace.line("the wall clocks of {} nodes jump {} years ahead", hosts.size(), years);
   world_.happened(Rare::wall_years_ahead);
   for (Host* host : hosts) host->clock().set_wall_ahead(years * year_ms);
   world_.clock.after(around(random_, 4 * second), [this] {
@@ -112,7 +112,7 @@ void CellNemesis::misdate(const std::vector<Host*>& hosts) {
 void CellNemesis::leap() {
   world_.leapt +=
       random_.chance(0.5) ? random_.between(1, 60) * second : random_.between(1, 5) * 3'600 * second;
-  world_.trace.line("time leaps to {} s", (world_.clock.now() + world_.leapt) / second);
+  world_.trace.line("time skips to {} s", (world_.clock.now() + world_.leapt) / second);
   world_.happened(Rare::time_leapt);
 }
 

@@ -1,4 +1,4 @@
-// Does to those who use the cell, and to clocks, what its seed wants done.
+// Injects faults into clients, databases and clocks.
 #pragma once
 
 #include <memory>
@@ -25,7 +25,7 @@ class CellNemesis {
         random_(random) {}
 
   void begin();
-  // Ends all of it: everything runs.
+  // Ends all faults and restarts every process.
   void heal_all();
 
  private:

@@ -34,7 +34,7 @@ void CellOperator::look_after_stuck() {
   }
 }
 
-// He says how the branch ends, and sees to it; mostly as it was decided, sometimes not.
+// Forces an outcome and applies it to the database. It usually matches the decision, but not always.
 void CellOperator::force(Database& database, const BranchKey& key) {
   Host* leader = cluster_.leader();
   if (leader == nullptr) return;
@@ -63,7 +63,7 @@ void CellOperator::forced(NodeCoordinator& coordinator, Database& database, cons
     for (const txn::OpenBranch& branch : transaction->branches) {
       const bool is_it = branch.preparation == key.preparation;
       if (is_it && branch.standing == txn::OpenBranch::Standing::prepared)
-        throw Violation("a branch that was forced counts as finished", brief(key) + " does not");
+        throw Violation("a forced branch counts as finished", brief(key) + " is still prepared");
     }
   }
   if (checker_.is_forced(key.xid, key.preparation.branch)) database.force(key, committed);

@@ -1,4 +1,4 @@
-// The people who look after transactions: they end by hand what cannot end, and ask for another try.
+// A simulated operator who forces stuck branches and requests retries.
 #pragma once
 
 #include <vector>
@@ -23,7 +23,7 @@ class CellOperator {
         random_(random) {}
 
   void begin() { again(); }
-  // From now on nothing is forced; whatever was stuck gets loose.
+  // Stops forcing branches, and repairs the stuck ones.
   void settle();
 
  private:

@@ -3,7 +3,7 @@
 namespace vow::sim::coordinator {
 namespace {
 
-// Limits so small that they are reached, in some runs.
+// Some runs use limits small enough to be reached.
 services::LeaderOptions draw_leader(Random& random) {
   services::LeaderOptions options;
   services::TransactionsOptions& transactions = options.transactions;
@@ -60,7 +60,7 @@ Initiator::Manners draw_initiator(Random& random) {
   return manners;
 }
 
-// Worse than among the nodes, so that a good part of all calls is done again.
+// Fault rates are higher than between nodes, so that many calls are retried.
 Wire::Options draw_wire(Random& random, const Options& options) {
   const double loss = static_cast<double>(random.between(1, 25)) / 100;
   const double duplication = static_cast<double>(random.between(1, 15)) / 100;

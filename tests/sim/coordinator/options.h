@@ -1,4 +1,4 @@
-// What one seed's cell is like, besides what all runs draw (tests/sim/options.h).
+// The randomized parameters of the coordinator scenario, in addition to those in tests/sim/options.h.
 #pragma once
 
 #include "coordinator/service/node_coordinator.h"
@@ -11,7 +11,7 @@ struct CellOptions {
   txn::DecisionOptions decisions;
   services::CoordinatorOptions coordinator;
   std::size_t resources = 0;
-  std::size_t instances_max = 0;  // of one resource
+  std::size_t instances_max = 0;  // per resource
   std::size_t initiators = 0;
   std::size_t lockers = 0;
   Wire::Options wire;

@@ -12,8 +12,8 @@ namespace {
 using txn::Reason;
 using txn::Verdict;
 
-constexpr const char* never_contradicted = "a final answer is never contradicted";
-constexpr const char* atomic = "databases commit exactly what was decided";
+constexpr const char* never_contradicted = "a final outcome is never contradicted";
+constexpr const char* atomic = "databases commit exactly the decided branches";
 
 std::string subject(const txn::Xid& xid, const std::optional<txn::Preparation>& of) {
   return of ? brief(BranchKey{xid, *of}) : brief(xid);
@@ -23,7 +23,7 @@ bool names(const OutcomeChecker::Decided& decided, const txn::Preparation& prepa
   return std::find(decided.branches.begin(), decided.branches.end(), preparation) != decided.branches.end();
 }
 
-// Rolled back for a reason that concerns the preparation alone: the transaction may be committed without it.
+// Returns true if the reason applies only to one preparation, so that the transaction may commit without it.
 bool concerns_preparation(Reason reason) {
   return reason == Reason::another_preparation || reason == Reason::voted_after_commit;
 }
@@ -48,13 +48,12 @@ void note(World& world, Reason reason) {
 
 }  // namespace
 
-// What was taken before changes nothing: the first decision counts, and each branch is finished or forced
-// once.
+// Idempotent: only the first decision counts, and each branch is finished or forced once.
 void OutcomeChecker::applying(storage::LogPosition at, std::string_view command) {
   if (at.index < applied_) return;
   applied_ = at.index;
   const auto decoded = machine::decode(command);
-  VOW_CHECK(decoded.has_value(), "entry {} holds a command that nobody wrote", to_string(at.index));
+  VOW_CHECK(decoded.has_value(), "entry {} holds an undecodable command", to_string(at.index));
   const auto* const decide = std::get_if<machine::Decide>(&*decoded);
   const bool is_refused =
       decide != nullptr && decide->step && is_first(at, *decide) && !sagas_.decides(*decide->step, at.term);
@@ -65,7 +64,7 @@ void OutcomeChecker::applying(storage::LogPosition at, std::string_view command)
     if (advance->horizon_ms > horizon_ms_) world_.happened(Rare::horizon_raised);
     horizon_ms_ = std::max(horizon_ms_, advance->horizon_ms);
   }
-  // All that earlier terms began counts as past from then on, and may be forgotten an hour later.
+  // Transactions of earlier terms now count as expired, and may be forgotten an hour later.
   if (const auto* set = std::get_if<txn::SetTime>(&*decoded)) {
     world_.happened(Rare::time_set_back);
     past_before_ = at.term;
@@ -82,13 +81,13 @@ bool OutcomeChecker::is_first(storage::LogPosition at, const txn::Decide& decide
   return ours && decide.xid.decided_in() == at.term && !decisions_.contains(decide.xid);
 }
 
-// A transaction has done a step, or undone it, and its effect is in the databases.
+// Checks that the transaction which executed or compensated a step is durable, and records the step's effect.
 void OutcomeChecker::step_done(const machine::Command& command, const txn::Xid& by) {
   world_.happened(Rare::step_by_transaction);
   for (const txn::Preparation& each : decisions_.at(by).branches) {
     if (is_durably_committed({by, each}) || is_forced(by, each.branch)) continue;
-    throw Violation("a step that is a transaction is done once all of its databases have committed",
-                    brief(BranchKey{by, each}) + " is not");
+    throw Violation("a transactional step completes only after all its branches have committed",
+                    brief(BranchKey{by, each}) + " is not committed");
   }
   const auto settled = [&](const sagas::SagaId& saga, std::size_t step, bool has_effect) {
     sagas_.settled({saga.xid, {sagas::branch_of({saga.nth, step}), txn::Nonce(1)}}, has_effect);
@@ -107,7 +106,7 @@ bool OutcomeChecker::decided(storage::LogPosition at, const txn::Decide& decide)
     decided.branches.push_back(named.preparation);
     if (!branches.insert(named.preparation.branch).second)
       throw Violation("a branch is committed once",
-                      fmt::format("the decision on {} names {} twice", brief(decide.xid),
+                      fmt::format("the decision on {} lists {} twice", brief(decide.xid),
                                   named.preparation.branch.view()));
   }
   world_.trace.line("decided: {} at {}, with {} branches", brief(decide.xid), at.index.value(),
@@ -134,24 +133,24 @@ void OutcomeChecker::finished(const txn::Finish& finish) {
     world_.trace.line("finished: {}", brief(xid));
     for (const txn::Preparation& preparation : at->second.branches) {
       if (is_durably_committed({xid, preparation}) || is_forced(xid, preparation.branch)) continue;
-      throw Violation("a decision is finished only once all its branches are committed durably",
-                      fmt::format("{} is not", brief(BranchKey{xid, preparation})));
+      throw Violation("a decision is finished only after all its branches have committed durably",
+                      fmt::format("{} is not durably committed", brief(BranchKey{xid, preparation})));
     }
   }
 }
 
 void OutcomeChecker::told(NodeId node, const txn::Xid& xid, const std::optional<txn::Preparation>& of,
                           const txn::Answer& answer) {
-  const std::string who = fmt::format("node {} said that {} is {} ({})", node.value(), subject(xid, of),
+  const std::string who = fmt::format("node {} reported {} as {} ({})", node.value(), subject(xid, of),
                                       txn::name(answer.verdict), txn::name(answer.reason));
   world_.trace.line("{}", who);
   const bool ours = xid.cell == cell_.cell && xid.incarnation == cell_.incarnation;
   if (!ours) {
     if (answer.verdict == Verdict::not_ours || answer.verdict == Verdict::ask_leader) return;
-    throw Violation("transactions of other cells are nobody's here", who);
+    throw Violation("a cluster reports no outcome for another cluster's transaction", who);
   }
   if (answer.reason == Reason::outcome_asked && !involved_.contains(xid))
-    throw Violation("only who is involved settles what nobody has heard of", who);
+    throw Violation("only a party to an unknown transaction can roll it back", who);
   note(world_, answer.reason);
   switch (answer.verdict) {
     case Verdict::committed:
@@ -168,7 +167,7 @@ void OutcomeChecker::told(NodeId node, const txn::Xid& xid, const std::optional<
       world_.happened(Rare::forgotten);
       return said_forgotten(who, xid, answer.reason);
     case Verdict::not_ours:
-      throw Violation("a cell knows its own transactions", who);
+      throw Violation("a cluster recognizes its own transactions", who);
     default:
       return;
   }
@@ -183,16 +182,16 @@ void OutcomeChecker::told_enlisting(NodeId node, const txn::Xid& xid, const txn:
 void OutcomeChecker::said_committed(const std::string& who, const txn::Xid& xid,
                                     const std::optional<txn::Preparation>& of) {
   const Decided* decided = decision(xid);
-  if (decided == nullptr) throw Violation("what is said to be committed was decided", who + ": no decision");
+  if (decided == nullptr) throw Violation("a transaction reported as committed has a decision", who + ": no decision");
   if (of && !names(*decided, *of))
-    throw Violation("what is said to be committed was decided", who + ": the decision does not name it");
+    throw Violation("a transaction reported as committed has a decision", who + ": the decision does not list it");
 }
 
 void OutcomeChecker::said_rolled_back(const std::string& who, const txn::Xid& xid,
                                       const std::optional<txn::Preparation>& of) {
   const Decided* decided = decision(xid);
   if (decided != nullptr && (!of || names(*decided, *of)))
-    throw Violation(never_contradicted, fmt::format("{}, which was decided at {}", who, decided->at.value()));
+    throw Violation(never_contradicted, fmt::format("{}, but it was decided at {}", who, decided->at.value()));
   if (of)
     preparations_rolled_back_.try_emplace({xid, *of}, Said{who});
   else
@@ -201,9 +200,9 @@ void OutcomeChecker::said_rolled_back(const std::string& who, const txn::Xid& xi
 
 void OutcomeChecker::said_forgotten(const std::string& who, const txn::Xid& xid, Reason reason) const {
   if (reason == Reason::only_bit_left) {
-    if (decision(xid) == nullptr) throw Violation("what has left its bit was decided", who);
+    if (decision(xid) == nullptr) throw Violation("a committed bit implies a decision", who);
   } else if (xid.deadline_ms() >= horizon_ms_ && xid.decided_in() >= past_before_) {
-    throw Violation("nothing younger than the horizon is forgotten", who);
+    throw Violation("transactions newer than the horizon are not forgotten", who);
   }
 }
 
@@ -211,28 +210,28 @@ void OutcomeChecker::commanded(const BranchKey& key, txn::Action action) {
   const Decided* decided = decision(key.xid);
   const bool is_named = decided != nullptr && names(*decided, key.preparation);
   if (action == txn::Action::commit && !is_named)
-    throw Violation("participants are commanded what was decided",
-                    brief(key) + " is to be committed, undecided");
+    throw Violation("commands match the decision",
+                    brief(key) + " is sent commit, but no decision lists it");
   if (action == txn::Action::rollback && is_named)
-    throw Violation("participants are commanded what was decided",
-                    brief(key) + " is to be rolled back, decided");
+    throw Violation("commands match the decision",
+                    brief(key) + " is sent rollback, but the decision lists it");
 }
 
 void OutcomeChecker::branch_ends(const BranchKey& key, bool committed, bool ended_otherwise) {
   world_.trace.line("{} {}", brief(key), committed ? "commits" : "rolls back");
   if (is_forced(key.xid, key.preparation.branch)) return;
   if (ended_otherwise)
-    throw Violation("a branch ends once", fmt::format("{} had ended the other way", brief(key)));
+    throw Violation("a branch has one outcome", fmt::format("{} already has the opposite outcome", brief(key)));
   const Decided* decided = decision(key.xid);
   const bool is_named = decided != nullptr && names(*decided, key.preparation);
-  if (committed && !is_named) throw Violation(atomic, brief(key) + " commits, which no decision names");
+  if (committed && !is_named) throw Violation(atomic, brief(key) + " commits, but no decision lists it");
   if (committed) return;
   said_rolled_back(brief(key) + " rolled back in its database", key.xid, key.preparation);
 }
 
 void OutcomeChecker::acknowledged(const txn::Xid& xid, const std::vector<txn::Preparation>& named) const {
   const Decided* decided = decision(xid);
-  if (decided == nullptr) throw Violation("an acknowledged commit is decided", brief(xid) + " is not");
+  if (decided == nullptr) throw Violation("an acknowledged commit has a decision", brief(xid) + " has none");
   const auto is_decided = [&](const txn::Preparation& one) {
     return std::any_of(decided->branches.begin(), decided->branches.end(), [&](const txn::Preparation& each) {
       return each.branch == one.branch && (each.nonce == one.nonce || one.nonce.is_zero());
@@ -241,8 +240,8 @@ void OutcomeChecker::acknowledged(const txn::Xid& xid, const std::vector<txn::Pr
   const bool same =
       named.size() == decided->branches.size() && std::all_of(named.begin(), named.end(), is_decided);
   if (!same) {
-    throw Violation("what is committed is exactly what its initiator named",
-                    fmt::format("{}: {} preparations named, {} decided", brief(xid), named.size(),
+    throw Violation("a decision holds exactly the preparations that the initiator listed",
+                    fmt::format("{}: {} preparations listed, {} decided", brief(xid), named.size(),
                                 decided->branches.size()));
   }
 }
@@ -251,8 +250,8 @@ void OutcomeChecker::told_all_done(NodeId node, const txn::Xid& xid) const {
   world_.happened(Rare::waited_until_done);
   for (const txn::Preparation& preparation : decision(xid)->branches) {
     if (is_durably_committed({xid, preparation}) || is_forced(xid, preparation.branch)) continue;
-    throw Violation("who waits until all is done finds it done",
-                    fmt::format("node {} said that {} is committed and done, but {} is not", node.value(),
+    throw Violation("a commit that waits for phase two returns after all branches have committed",
+                    fmt::format("node {} reported {} as finished, but {} is not committed", node.value(),
                                 brief(xid), brief(BranchKey{xid, preparation})));
   }
 }
@@ -267,8 +266,8 @@ void OutcomeChecker::check_end() const {
   for (const auto& [xid, decided] : decisions_) {
     for (const txn::Preparation& preparation : decided.branches) {
       if (is_durably_committed({xid, preparation}) || is_forced(xid, preparation.branch)) continue;
-      throw Violation("what was decided is committed everywhere in the end",
-                      fmt::format("{} is not", brief(BranchKey{xid, preparation})));
+      throw Violation("every decided branch eventually commits",
+                      fmt::format("{} is not committed", brief(BranchKey{xid, preparation})));
     }
   }
 }

@@ -1,16 +1,14 @@
-// What must hold of transactions, checked by somebody who sees all nodes, all databases and all answers at
-// once:
+// Checks the invariants of transactions, with a global view of all nodes, databases and responses:
 //
-// - A decision is the first one that is committed in the log in its xid's own term, and it never changes.
-// - Whoever is told `committed`, there is a decision; of a preparation, it names it. Whoever is told
-//   `rolled_back` or `nothing_to_commit`, there is none, and never will be; of a preparation, none names it.
-// - A database commits exactly what a decision names, and rolls back nothing that one names; but for what an
-//   operator forced.
-// - A decision counts as finished only once all its branches are durably committed; it is dropped only then.
-// - An initiator that is told `committed` committed exactly what it named; if it waited until all was done,
-//   all is done.
-// - Only somebody who is involved settles what nobody has heard of.
-// - Transactions of other cells are nobody's here.
+// - A transaction's decision is the first one committed to the log in the xid's own term. It never changes.
+// - `committed` is reported only if a decision exists. `rolled_back` and `nothing_to_commit` are reported
+//   only if none will ever exist. For a single preparation, the same holds for a decision that lists it.
+// - Databases commit exactly the preparations that decisions list, except for forced branches.
+// - A decision is finished, and later compacted, only after all its branches have committed durably.
+// - A successful commit covers exactly the preparations that the initiator listed. If the initiator waited
+//   for phase two, all of them are durable.
+// - Only a query by a party to an unknown transaction rolls it back.
+// - A cluster never reports an outcome for another cluster's transaction.
 #pragma once
 
 #include <cstdint>
@@ -42,30 +40,31 @@ class OutcomeChecker {
     bool finished = false;
   };
 
-  // A replica is about to apply this, as others did or will.
+  // Called before any replica applies a command.
   void applying(storage::LogPosition at, std::string_view command);
 
-  // A node gave this answer, whether or not it arrives; `of`: about this preparation.
+  // Checks a node's response about the transaction or one preparation, whether or not the response is
+  // delivered.
   void told(NodeId node, const txn::Xid& xid, const std::optional<txn::Preparation>& of,
             const txn::Answer& answer);
-  // Somebody relies on it that the transaction, or this preparation, is never committed.
+  // Records that the transaction or preparation must never commit. `source` describes the reason.
   void said_rolled_back(const std::string& who, const txn::Xid& xid,
                         const std::optional<txn::Preparation>& of);
-  // An enlistment was answered, which says less about the transaction.
+  // Checks the response to an enlistment, which implies less about the transaction.
   void told_enlisting(NodeId node, const txn::Xid& xid, const txn::Answer& answer);
-  // Somebody who may settle the transaction asks a node about it.
+  // Records an outcome query by a party to the transaction, which may roll it back.
   void asked_involved(const txn::Xid& xid) { involved_.insert(xid); }
   void commanded(const BranchKey& key, txn::Action action);
 
-  // A branch that was prepared is about to end in its database; `ended_otherwise`: it had ended the other
-  // way.
+  // Called before a database finishes a prepared branch. `ended_otherwise` is true if the branch already has
+  // the opposite outcome.
   void branch_ends(const BranchKey& key, bool committed, bool ended_otherwise);
   void durably_committed(const BranchKey& key) { durable_.insert(key); }
   [[nodiscard]] bool is_durably_committed(const BranchKey& key) const { return durable_.contains(key); }
 
-  // An initiator was told `committed`, having named these.
+  // Checks a `committed` response against the preparations that the initiator listed.
   void acknowledged(const txn::Xid& xid, const std::vector<txn::Preparation>& named) const;
-  // One that waits until all is done was told that it is.
+  // Checks a response which claims that phase two is complete.
   void told_all_done(NodeId node, const txn::Xid& xid) const;
 
   [[nodiscard]] const Decided* decision(const txn::Xid& xid) const;
@@ -73,19 +72,19 @@ class OutcomeChecker {
   [[nodiscard]] bool is_forced(const txn::Xid& xid, const txn::BranchName& branch) const {
     return forced_.contains({xid, branch});
   }
-  // Effects, once each: at the end, all that was decided is committed, if it was not forced.
+  // Checks at the end of the run that every decided branch was committed or forced.
   void check_end() const;
 
  private:
-  // Who said, for good, that something is rolled back.
+  // The source of a final report of a rollback.
   struct Said {
     std::string by;
   };
 
-  // It is the first decision of its transaction that counts.
+  // Returns true if this is the transaction's first valid decision.
   [[nodiscard]] bool is_first(storage::LogPosition at, const txn::Decide& decide) const;
   void step_done(const machine::Command& command, const txn::Xid& by);
-  // False: it was decided before, or does not count.
+  // Records a decision. Returns false if it is a duplicate or invalid.
   bool decided(storage::LogPosition at, const txn::Decide& decide);
   void finished(const txn::Finish& finish);
   void said_committed(const std::string& who, const txn::Xid& xid, const std::optional<txn::Preparation>& of);
@@ -95,7 +94,7 @@ class OutcomeChecker {
   World& world_;
   const machine::Found cell_;
   SagaChecker sagas_;
-  Index applied_;  // the last entry that some replica has begun to apply
+  Index applied_;  // the last entry that any replica has started to apply
   std::map<txn::Xid, Decided> decisions_;
   std::set<std::pair<txn::Xid, txn::BranchName>> forced_;
   std::map<txn::Xid, Said> rolled_back_;
@@ -103,7 +102,7 @@ class OutcomeChecker {
   std::set<txn::Xid> involved_;
   std::set<BranchKey> durable_;
   std::uint64_t horizon_ms_ = 0;
-  Term past_before_;  // transactions of earlier terms are past, whatever their deadlines
+  Term past_before_;  // transactions of earlier terms count as expired, regardless of their deadlines
 };
 
 }  // namespace vow::sim::coordinator

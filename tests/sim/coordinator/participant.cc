@@ -1,4 +1,4 @@
-// How a branch comes to be prepared, and its vote.
+// Phase one: preparing a branch and voting.
 #include "tests/sim/coordinator/participant.h"
 
 #include <array>
@@ -17,7 +17,7 @@ using Kind = WorkRequest::Kind;
 void Participant::started() {
   const std::string& resource = database_.resource();
   keep_session({{resource, manners_.weight}, {resource + "/step"}, {resource + "/transaction"}});
-  // Whether it had voted for what it finds prepared it cannot remember: it votes once more, or asks.
+  // After a restart, it is unknown whether a prepared branch has voted. Vote again, or query its outcome.
   for (const BranchKey& key : database_.prepared()) {
     if (database_.find(key)->owner != id()) continue;
     if (random_.chance(0.5))
@@ -28,7 +28,7 @@ void Participant::started() {
   doubt();
 }
 
-// Prepared, and crashed before the vote or its answer: what the row says is enough to vote.
+// Votes for a branch that was prepared before a crash. Its row has all the necessary data.
 void Participant::recover(const BranchKey& key, const std::optional<services::Command>& told_to_prepare) {
   world_.happened(Rare::vote_recovered);
   const Attempt attempt = next_attempt_++;
@@ -53,7 +53,7 @@ void Participant::crashed() {
 bool Participant::is_past(const txn::Xid& xid) const { return leader_clock_ms() >= xid.deadline_ms(); }
 
 void Participant::work(const WorkRequest& request, std::function<void(WorkReply)> reply) {
-  // Who does not know the time starts nothing.
+  // Work cannot start without the leader's time.
   if (leader_clock_ms() == 0 || is_past(request.xid)) {
     world_.happened(Rare::work_refused_for_deadline);
     return reply({});
@@ -72,8 +72,8 @@ void Participant::work(const WorkRequest& request, std::function<void(WorkReply)
   after(random_.below(manners_.work + 1), [this, attempt] { worked(attempt); });
 }
 
-// A repetition is the same branch: it is answered from what the first one left. Unless, which happens,
-// neither sees the other.
+// Replies to a duplicate request from the state of the first one. Sometimes treats it as new, as when two
+// instances do not see each other's work.
 bool Participant::answer_from_earlier(const WorkRequest& request,
                                       const std::function<void(WorkReply)>& reply) {
   const Attempt known = attempt_at(request.xid, request.branch);
@@ -140,7 +140,7 @@ void Participant::enlist_until_taken(Attempt attempt) {
       enlisting->stage = Stage::enlisted;
       return reply(*enlisting, true);
     }
-    // Nothing is prepared: whatever stands against it, it may go.
+    // Nothing is prepared yet, so any rejection allows the branch to be dropped.
     const bool refused =
         answer && (answer->verdict == Verdict::rolled_back || answer->verdict == Verdict::invalid ||
                    answer->verdict == Verdict::nothing_to_commit || answer->verdict == Verdict::forgotten);
@@ -149,7 +149,7 @@ void Participant::enlist_until_taken(Attempt attempt) {
   });
 }
 
-// What has been enlisted for long may have ended without a word: whoever repeats it is told.
+// The transaction may have ended without notice. A repeated enlistment reveals that.
 void Participant::enlist_again() {
   for (auto& [attempt, held] : held_) {
     if (held.stage != Stage::enlisted) continue;
@@ -177,7 +177,7 @@ void Participant::prepare(Attempt attempt) {
       }));
 }
 
-// The worst moment: whoever has prepared and not voted knows what nobody else does.
+// Crashes at the worst moment: between prepare and vote, only this participant knows of the branch.
 void Participant::die() {
   world_.happened(Rare::process_crashed);
   crash();
@@ -187,7 +187,7 @@ void Participant::die() {
 void Participant::vote_until_answered(Attempt attempt) {
   Held* held = find(attempt);
   if (held == nullptr || held->stage != Stage::voting) return;
-  // One that has nothing prepared may go when its time is over: nobody commits it any more.
+  // A branch without prepared state can be dropped at the deadline, after which it cannot commit.
   if (held->request.kind != Kind::writes && held->request.kind != Kind::shared && is_past(held->request.xid))
     return drop(attempt, false);
   ++held->votes_sent;
@@ -248,7 +248,7 @@ void Participant::vote_answered(Attempt attempt, const std::optional<txn::Answer
   after(around(random_, habits_.retry), [this, attempt] { vote_until_answered(attempt); });
 }
 
-// What a participant might take for a reason to roll back, and must not.
+// Injected bugs: responses that must not cause a rollback. Returns true if one did.
 bool Participant::misread(const BranchKey& key, const std::optional<txn::Answer>& answer) {
   const bool overloaded = answer && answer->verdict == Verdict::overloaded;
   const bool mistaken = (!answer && VOW_INJECTED_BUG(rolls_back_on_timeout)) ||
@@ -275,8 +275,8 @@ std::optional<std::string> Participant::busy_with() const {
   return fmt::format("{} is {} {}", name(), stages[static_cast<std::size_t>(held.stage)], brief(key));
 }
 
-// Work that is not prepared ends by itself when its time is over; and what another instance has ended is
-// over.
+// Drops unprepared work that has expired or lost its connection, and branches that another instance has
+// finished.
 void Participant::end_what_is_over() {
   std::vector<Attempt> over;
   for (const auto& [attempt, held] : held_) {

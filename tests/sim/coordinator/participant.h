@@ -1,12 +1,12 @@
-// A process that serves a resource, as the SDK does it: it prepares branches, votes until it is answered,
-// carries out commands, and asks when it is in doubt. What it prepared is in its database; all else it
-// forgets in a crash.
+// A process that serves a resource as the SDK does: it prepares branches, retries its vote until it gets a
+// response, executes commands, and queries the outcome of in-doubt branches. A crash loses everything except
+// the contents of its database.
 //
-//   called ──▶ working ──▶ prepared, voting ──taken──▶ prepared, in doubt ──▶ committed or rolled back
-//                 │            │                            │
-//                 └────────────┴── told for good that this preparation is rolled back
+//    called ──▶ working ──▶ prepared, voting ──accepted──▶ prepared, in doubt ──▶ committed or rolled back
+//                  │            │                               │
+//                  └────────────┴── final response: this preparation is rolled back
 //
-// A branch that several calls share is enlisted while it works, and prepares when it is told to.
+// A branch shared by several calls is enlisted while it is active, and prepares on the coordinator's command.
 #pragma once
 
 #include <functional>
@@ -21,17 +21,17 @@
 
 namespace vow::sim::coordinator {
 
-// What an initiator asks of a participant.
+// A request from an initiator to a participant.
 struct WorkRequest {
   enum class Kind : std::uint8_t { writes, reads_only, refuses, shared };
   txn::Xid xid;
   txn::BranchName branch;
   Kind kind = Kind::writes;
-  bool early_reply = false;  // answers when it is prepared, before its vote is taken
+  bool early_reply = false;  // reply after prepare, before the vote is accepted
 };
 struct WorkReply {
   bool done = false;
-  txn::Preparation preparation;  // without a nonce: shared, and votes later
+  txn::Preparation preparation;  // no nonce for a shared branch, which votes later
   bool reads_only = false;
 };
 
@@ -39,49 +39,50 @@ class Participant final : public Client {
  public:
   struct Manners {
     Time work = 0;
-    Time in_doubt = 0;         // after which it asks about what is prepared
-    double prepare_again = 0;  // a repeated request is taken for a new one
-    double ask_instead = 0;    // after a vote without an answer it asks for the outcome, too
-    double change_mind = 0;    // after a vote without an answer it votes `refused`
+    // Age at which a prepared branch is queried; the next six fields are probabilities.
+    Time in_doubt = 0;
+    double prepare_again = 0;  // a duplicate request is treated as a new one
+    double ask_instead = 0;    // after a vote times out, also queries the outcome
+    double change_mind = 0;    // a repeated vote changes to `refused`
     double fail_command = 0;
     double get_stuck = 0;
-    double crash_prepared = 0;  // right after it has prepared
+    double crash_prepared = 0;  // crashes right after prepare
     std::uint32_t weight = 1;
-    Rare policy = Rare::policy_round_robin;  // under which commands come
+    Rare policy = Rare::policy_round_robin;  // coverage event of the delivery policy in use
   };
 
   Participant(const Surroundings& around, NodeId id, std::string name, const Habits& habits,
               const Manners& manners, Database& database, Random random)
       : Client(around, id, std::move(name), habits, random), manners_(manners), database_(database) {}
 
-  // A request arrives; `reply` is called when it is done, if ever.
+  // Handles a request. `reply` is called on completion, which may never happen.
   void work(const WorkRequest& request, std::function<void(WorkReply)> reply);
 
   [[nodiscard]] Database& database() { return database_; }
-  // What it works on, or waits to be answered about; none if nothing.
+  // Describes a branch in progress, or returns nullopt if there is none.
   [[nodiscard]] std::optional<std::string> busy_with() const;
-  // From now on, nothing goes wrong by itself.
+  // Stops the participant's own fault injection.
   void behave() { behaves_ = true; }
 
  private:
   enum class Stage : std::uint8_t {
     working,
-    enlisting,  // shared: the coordinator is told of it
+    enlisting,  // shared branch: the enlistment is in flight
     enlisted,
-    preparing,  // its database writes
+    preparing,  // waiting for the database
     voting,
     voted,
   };
-  // One attempt at a branch, in memory.
+  // The in-memory state of one attempt at a branch.
   struct Held {
     WorkRequest request;
     Stage stage = Stage::working;
     txn::Nonce nonce;
     std::uint64_t enlistment = 0;
-    std::uint64_t epoch = 0;  // of the connection
+    std::uint64_t epoch = 0;  // database epoch of the connection
     std::uint32_t votes_sent = 0;
     bool refusing = false;
-    std::optional<services::Command> told_to_prepare;  // reported on when its vote is taken
+    std::optional<services::Command> told_to_prepare;  // acknowledged when the vote is accepted
     std::vector<std::function<void(WorkReply)>> waiting;
   };
   using Attempt = std::uint64_t;
@@ -90,7 +91,7 @@ class Participant final : public Client {
   void crashed() override;
   void commanded(const services::Command& command) override;
 
-  // The way of a branch up to its vote (participant.cc).
+  // Phase one (participant.cc).
   [[nodiscard]] bool answer_from_earlier(const WorkRequest& request,
                                          const std::function<void(WorkReply)>& reply);
   [[nodiscard]] Held* find(Attempt attempt);
@@ -109,9 +110,9 @@ class Participant final : public Client {
   void enlist_again();
   [[nodiscard]] bool is_past(const txn::Xid& xid) const;
 
-  // Phase two, and doubt (participant_phase_two.cc).
+  // Phase two and in-doubt resolution (participant_phase_two.cc).
   void carry_out(const services::Command& command);
-  // Steps of sagas (participant_sagas.cc).
+  // Saga steps (participant_sagas.cc).
   void carry_out_step(const services::Command& command);
   void do_as_transaction(const services::Command& command);
   void commit_step(const services::Command& command, const txn::Xid& xid,
@@ -123,7 +124,7 @@ class Participant final : public Client {
   void ask_about(const BranchKey& key);
   void outcome_known(const BranchKey& key, const std::optional<txn::Answer>& answer);
   void finish(const BranchKey& key, bool committed);
-  // Its record says how it ended, and nobody waits for more.
+  // Drops the in-memory state of a branch whose outcome is being written to the database.
   void let_go(const BranchKey& key);
 
   const Manners manners_;

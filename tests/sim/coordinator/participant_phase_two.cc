@@ -1,4 +1,4 @@
-// How a branch ends: by command, or by asking.
+// Phase two: finishing a branch by command or by querying its outcome.
 #include <fmt/format.h>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -11,14 +11,14 @@ using txn::Action;
 using txn::Verdict;
 
 void Participant::commanded(const services::Command& command) {
-  world_.trace.line("{} is to {} {}", name(), txn::name(command.action), brief(key_of(command)));
+  world_.trace.line("{} receives {} {}", name(), txn::name(command.action), brief(key_of(command)));
   world_.happened(manners_.policy);
   if (command.attempt > 1) world_.happened(Rare::command_repeated);
   const bool is_step = is_of_saga(command.action);
   const std::string served = command.resource.substr(0, command.resource.find('/'));
   if (served != database_.resource() || is_step != (served != command.resource)) {
-    throw Violation("a participant is given commands for what it serves",
-                    fmt::format("{} is to {} {} at {}", name(), txn::name(command.action),
+    throw Violation("a participant receives commands only for its own resources",
+                    fmt::format("{} received {} {} for {}", name(), txn::name(command.action),
                                 brief(key_of(command)), command.resource));
   }
   if (!behaves_ && random_.chance(manners_.fail_command)) {
@@ -32,7 +32,7 @@ void Participant::commanded(const services::Command& command) {
 void Participant::carry_out(const services::Command& command) {
   if (command.action == Action::prepare) return prepare_on_command(command);
   BranchKey key = key_of(command);
-  // An enlisted branch was not known to have prepared, and may have.
+  // An enlisted branch may have prepared without the coordinator's knowledge.
   const BranchKey* unvoted = database_.find_branch(key.xid, key.preparation.branch);
   if (key.preparation.nonce.is_zero() && unvoted != nullptr) key = *unvoted;
   if (database_.is_stuck(key)) {
@@ -45,8 +45,7 @@ void Participant::carry_out(const services::Command& command) {
   const bool found = commits ? database_.commit(key, done) : database_.roll_back(key, done);
   if (found && VOW_INJECTED_BUG(acknowledges_before_durable)) return tell(command, true);
   if (found) return;
-  // Whoever finds nothing of what is committed finished it before; of what is rolled back nothing need be
-  // left.
+  // A missing row means that the commit was already done and vacuumed, or that there is nothing to roll back.
   if (commits) world_.happened(Rare::commit_found_nothing);
   tell(command, true);
 }
@@ -75,7 +74,7 @@ void Participant::tell(const services::Command& command, bool done, bool elsewhe
            .elsewhere = elsewhere}});
 }
 
-// Asks about all that has been prepared for a while, by itself or by another instance.
+// Periodically resolves the branches that any instance prepared some time ago.
 void Participant::doubt() {
   after(around(random_, manners_.in_doubt), [this] {
     end_what_is_over();
@@ -88,7 +87,7 @@ void Participant::doubt() {
   });
 }
 
-// Whoever repeats a vote is told the outcome as well. True if it does.
+// Randomly repeats the vote, whose response also carries the outcome. Returns true if it did.
 bool Participant::vote_once_more(const BranchKey& key) {
   const Attempt attempt = attempt_at(key.xid, key.preparation.branch);
   Held* held = find(attempt);
@@ -120,7 +119,7 @@ void Participant::outcome_known(const BranchKey& key, const std::optional<txn::A
       world_.happened(Rare::doubt_rolled_back);
       return finish(key, false);
     case Verdict::forgotten:
-      // Only its bit is left, or not even that. Had it been named, the decision would be on record still.
+      // The decision was compacted. If it had listed this preparation, it would still be unfinished.
       world_.happened(Rare::doubt_forgotten);
       return finish(key, false);
     default:

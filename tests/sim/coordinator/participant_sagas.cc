@@ -1,5 +1,5 @@
-// Steps of sagas, as the SDK does them: in the database, where a row for each lets one attempt take effect; or as a whole
-// transaction, of which the coordinator commits one.
+// Saga steps, executed as the SDK does: either locally, with a database row that makes the step idempotent,
+// or as a distributed transaction, of which the coordinator commits at most one.
 #include <fmt/format.h>
 
 #include "tests/sim/coordinator/participant.h"

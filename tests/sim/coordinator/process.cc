@@ -30,7 +30,7 @@ void Process::pause() {
 
 void Process::resume() {
   if (state_ != State::paused) return;
-  world_.trace.line("{} goes on", name_);
+  world_.trace.line("{} resumes", name_);
   state_ = State::running;
   for (const auto& each : std::exchange(held_, {})) each();
 }

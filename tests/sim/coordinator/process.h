@@ -1,11 +1,11 @@
-// A process that uses the cell: with memory that a crash empties, and with clocks of its computer.
+// A client process, with volatile memory and the clocks of its machine.
 //
-//            start                 pause
-//   down ────────────▶ running ◀────────────▶ paused
-//    ▲                    │       resume         │
-//    └──── crash ─────────┴──────────────────────┘
+//             start                 pause
+//    down ────────────▶ running ◀────────────▶ paused
+//     ▲                    │       resume         │
+//     └──── crash ─────────┴──────────────────────┘
 //
-// What it asked for before a crash, and what others send to its former life, never reaches the next one.
+// Timers and responses from before a crash never reach the restarted process.
 #pragma once
 
 #include <cstdint>
@@ -44,21 +44,22 @@ class Process {
   [[nodiscard]] const std::string& name() const { return name_; }
   [[nodiscard]] MachineClock& clock() { return clock_; }
 
-  // Something reaches the process; lost if it is down, kept if it is paused.
+  // Runs `action` in the process. Drops it if the process is down, and queues it if the process is paused.
   void receive(std::function<void()> what);
 
  protected:
-  // With an empty memory.
+  // Called after each start.
   virtual void started() = 0;
-  // The memory is gone.
+  // Called after a crash, to discard the volatile state.
   virtual void crashed() = 0;
 
-  // `what` as this life's: nothing in any other, later while it is paused.
+  // Wraps `action` so that it is dropped after a crash and deferred during a pause.
   [[nodiscard]] std::function<void()> mine(std::function<void()> what);
   void after(Time delay, std::function<void()> what) { world_.clock.after(delay, mine(std::move(what))); }
   [[nodiscard]] std::uint64_t monotonic_ms() const { return clock_.now().monotonic_ms; }
-  // Calls somebody. Exactly one of these happens, in this life: the answer, or none within the patience.
-  // `request` runs at the receiver, once for each copy that arrives, and is handed how to answer.
+  // Makes a remote call. Unless this process crashes, `done` is called exactly once: with the response, or
+  // with nullopt after `timeout`. `request` runs at the receiver for each copy that arrives, and is passed a
+  // reply function.
   template <class Answer>
   void call(NodeId to, Time patience, std::function<void(std::function<void(Answer)>)> request,
             std::function<void(std::optional<Answer>)> done);
@@ -75,7 +76,7 @@ class Process {
   const std::string name_;
   State state_ = State::down;
   std::uint64_t life_ = 0;
-  std::deque<std::function<void()>> held_;  // while paused
+  std::deque<std::function<void()>> held_;  // actions queued while paused
 };
 
 template <class Answer>

@@ -25,9 +25,9 @@ class Asker final : public Process {
   int starts = 0, requests = 0, answers = 0, silences = 0;
 };
 
-class AProcess : public ::testing::Test {
+class ProcessTest : public ::testing::Test {
  protected:
-  AProcess() { process.start(); }
+  ProcessTest() { process.start(); }
   void pass(Time time) { world.clock.run_until(world.clock.now() + time); }
   void rebuild_wire(const Wire::Options& options) { wire.emplace(world, network, options, Random(3)); }
 
@@ -37,7 +37,7 @@ class AProcess : public ::testing::Test {
   Asker process{world, *wire, NodeId(1'000), "asker", Random(4)};
 };
 
-TEST_F(AProcess, ForgetsInACrashWhatItWasAboutToDo) {
+TEST_F(ProcessTest, CrashCancelsTimers) {
   int done = 0;
   process.do_after(second, [&] { ++done; });
   process.crash();
@@ -47,7 +47,7 @@ TEST_F(AProcess, ForgetsInACrashWhatItWasAboutToDo) {
   EXPECT_EQ(process.starts, 2);
 }
 
-TEST_F(AProcess, DoesEverythingLaterThatCameWhileItWasPaused) {
+TEST_F(ProcessTest, PauseDefersTimers) {
   int done = 0;
   process.do_after(second, [&] { ++done; });
   process.pause();
@@ -57,7 +57,7 @@ TEST_F(AProcess, DoesEverythingLaterThatCameWhileItWasPaused) {
   EXPECT_EQ(done, 1);
 }
 
-TEST_F(AProcess, HearsAnAnswerOnceHoweverManyCopiesTravel) {
+TEST_F(ProcessTest, IgnoresDuplicateResponses) {
   rebuild_wire({.loss = 0, .duplication = 1, .late = 0});
   process.ask(NodeId(1), second, true);
   pass(5 * second);
@@ -66,7 +66,7 @@ TEST_F(AProcess, HearsAnAnswerOnceHoweverManyCopiesTravel) {
   EXPECT_EQ(process.silences, 0);
 }
 
-TEST_F(AProcess, LosesPatienceOnce) {
+TEST_F(ProcessTest, CallTimesOutOnce) {
   process.ask(NodeId(1), second, false);
   pass(5 * second);
   EXPECT_EQ(process.requests, 1);
@@ -74,7 +74,7 @@ TEST_F(AProcess, LosesPatienceOnce) {
   EXPECT_EQ(process.silences, 1);
 }
 
-TEST_F(AProcess, IsNotReachedThroughACut) {
+TEST_F(ProcessTest, PartitionBlocksCalls) {
   network.cut({{process.id()}, {}, true, true});
   process.ask(NodeId(1), second, true);
   pass(5 * second);
@@ -82,12 +82,12 @@ TEST_F(AProcess, IsNotReachedThroughACut) {
   EXPECT_EQ(process.silences, 1);
 }
 
-TEST_F(AProcess, HearsNothingThatWasMeantForItsFormerLife) {
+TEST_F(ProcessTest, IgnoresResponsesFromBeforeCrash) {
   process.ask(NodeId(1), second, true);
   process.crash();
   process.start();
   pass(5 * second);
-  EXPECT_EQ(process.requests, 1) << "what it sent is still on its way";
+  EXPECT_EQ(process.requests, 1) << "the request is still delivered";
   EXPECT_EQ(process.answers + process.silences, 0);
 }
 

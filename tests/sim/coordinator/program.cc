@@ -22,7 +22,7 @@ void CellProgram::look_at(const services::Leader& leading, NodeId node) {
   const std::uint64_t now = leading.clock_ms();
   if (leading.term() == led_ && now < clock_ms_) {
     throw Violation(
-        "the clock of a term never goes back",
+        "the term clock never goes back",
         fmt::format("node {} went from {} to {} in term {}", node.value(), clock_ms_, now, led_.value()));
   }
   const bool begins = std::exchange(led_, leading.term()) != leading.term();

@@ -1,4 +1,4 @@
-// What runs on a node of a cell: the product's own replica and coordinator.
+// The program of the coordinator scenario: the production replica and coordinator.
 #pragma once
 
 #include <functional>
@@ -27,7 +27,7 @@ class CellProgram final : public Program {
   void check_invariants() const override { coordinator_.check_invariants(); }
 
   [[nodiscard]] services::NodeCoordinator& coordinator() { return coordinator_; }
-  // Told once in each term in which the node leads, as soon as it answers.
+  // Sets a callback that runs once per term, as soon as this node serves requests as leader.
   void on_leading(std::function<void(NodeId)> leads) { leads_ = std::move(leads); }
 
  private:
@@ -38,7 +38,7 @@ class CellProgram final : public Program {
   services::Replica replica_;
   services::NodeCoordinator coordinator_;
   Term led_;
-  std::uint64_t clock_ms_ = 0;  // in that term
+  std::uint64_t clock_ms_ = 0;  // last reading in term led_term_
   bool clock_is_off_ = false;
 };
 

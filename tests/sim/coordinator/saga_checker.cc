@@ -22,7 +22,7 @@ std::size_t step_of(const BranchKey& step) { return sagas::step_named(step.prepa
 void SagaChecker::applying(Term term, const machine::Command& command, bool begins) {
   if (const auto* then = std::get_if<machine::Decide>(&command); then != nullptr && begins) {
     for (const sagas::Begin& each : then->sagas) {
-      world_.happened(Rare::saga_begun);
+      world_.happened(Rare::saga_started);
       begun_.emplace(each.saga, each.definition);
       apply(each, term);
     }
@@ -53,13 +53,13 @@ std::optional<txn::Xid> SagaChecker::transaction_of(const machine::Command& comm
 void SagaChecker::apply(const sagas::Record& record, Term term) {
   const sagas::Sagas::Effect effect = sagas_.apply(record, term);
   if (const auto* turn = std::get_if<sagas::TurnBack>(&record); turn != nullptr && effect.changed)
-    world_.happened(turn->why.refused ? Rare::saga_refused : Rare::saga_judged);
+    world_.happened(turn->why.refused ? Rare::saga_aborted_by_refusal : Rare::saga_judged);
   if (std::holds_alternative<sagas::AddStep>(record) && effect.changed)
     begun_.at(effect.saga) = sagas_.find(effect.saga)->definition();
   if (!effect.ended) return;
   const sagas::State end = effect.ended->state();
   world_.trace.line("{} is {}", to_string(effect.saga), name(end));
-  if (end == sagas::State::done) world_.happened(Rare::saga_done);
+  if (end == sagas::State::done) world_.happened(Rare::saga_completed);
   if (end == sagas::State::done && effect.ended->definition().owner != 0)
     world_.happened(Rare::saga_of_program_done);
   if (end == sagas::State::compensated) world_.happened(Rare::saga_compensated);
@@ -69,37 +69,37 @@ void SagaChecker::apply(const sagas::Record& record, Term term) {
     const bool is_wanted = end == sagas::State::done;
     if (end == sagas::State::forced || has_effect(effect.saga, i) == is_wanted) continue;
     if (!is_wanted && !can_be_undone(steps[i])) continue;
-    throw Violation("no end of a saga is said before it is so",
+    throw Violation("a saga's final state matches the effects of its steps",
                     fmt::format("{} is {}, and the effect of {} is {}", to_string(effect.saga), name(end),
-                                steps[i].name, is_wanted ? "missing" : "there"));
+                                steps[i].name, is_wanted ? "missing" : "present"));
   }
 }
 
 void SagaChecker::settled(const BranchKey& key, bool has_effect) {
   const sagas::SagaId id = saga_of(key);
   const std::size_t step = step_of(key);
-  world_.trace.line("{} step {} {}", to_string(id), step, has_effect ? "is done" : "never has an effect");
+  world_.trace.line("{} step {} {}", to_string(id), step, has_effect ? "has taken effect" : "has no effect");
   const auto begun = begun_.find(id);
   if (begun == begun_.end())
-    throw Violation("a saga begins with its transaction", to_string(id) + " never began");
+    throw Violation("a saga starts only when its transaction commits", to_string(id) + " never started");
   const auto& steps = begun->second.steps;
   const auto is_there = [&](std::size_t each) { return this->has_effect(id, each); };
   if (!has_effect) {
     for (std::size_t i = 0; i < steps.size(); ++i) {
       const bool is_behind = i != step && sagas::steps_before(steps, i)[step];
       if (is_behind && is_there(i) && can_be_undone(steps[i]) && is_there(step))
-        throw Violation("steps are undone in reverse order",
+        throw Violation("steps are compensated in reverse order",
                         fmt::format("{}: {} before {}", to_string(id), steps[step].name, steps[i].name));
     }
     effects_.erase({id, step});
     return;
   }
-  if (!effects_.emplace(id, step).second) return;  // the database had lost it, or is told once more
+  if (!effects_.emplace(id, step).second) return;  // the database lost the write, or the command was repeated
   for (const std::size_t before : steps[step].after) {
-    // One whose saga has turned back may come late, and is undone.
+    // In an aborted saga, a step may take effect late and is then compensated.
     const bool is_on_its_way = ended_.contains(id) || !sagas_.find(id) || sagas_.find(id)->reason();
     if (!is_there(before) && !is_on_its_way)
-      throw Violation("a step begins after those that it waits for",
+      throw Violation("a step starts only after its dependencies",
                       fmt::format("{}: {} before {}", to_string(id), steps[step].name, steps[before].name));
   }
 }
@@ -107,14 +107,14 @@ void SagaChecker::settled(const BranchKey& key, bool has_effect) {
 void SagaChecker::check_end() const {
   for (const auto& [id, definition] : begun_) {
     const auto end = ended_.find(id);
-    if (end == ended_.end()) throw Violation("every saga ends", to_string(id) + " does not");
+    if (end == ended_.end()) throw Violation("every saga finishes", to_string(id) + " is still running");
     for (std::size_t i = 0; i < definition.steps.size(); ++i) {
       const bool is_wanted = end->second == sagas::State::done;
       if (!is_wanted && !can_be_undone(definition.steps[i])) continue;
       if (end->second != sagas::State::forced && has_effect(id, i) != is_wanted)
-        throw Violation("every effect that remains belongs to a saga that is done",
+        throw Violation("every remaining effect belongs to a completed saga",
                         fmt::format("{} is {}, and the effect of {} is {}", to_string(id), name(end->second),
-                                    definition.steps[i].name, is_wanted ? "missing" : "there"));
+                                    definition.steps[i].name, is_wanted ? "missing" : "present"));
     }
   }
 }

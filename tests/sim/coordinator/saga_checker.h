@@ -1,9 +1,9 @@
-// What must hold of sagas, checked by somebody who sees the log and all databases:
+// Checks the invariants of sagas, with a global view of the log and all databases:
 //
-// - A step takes effect only in a saga that has begun, and after all steps before it.
-// - A step is undone only once those behind it are.
-// - Where a saga is done, every step has its effect; where it is compensated, none has one that can be undone.
-// - Every saga ends once nothing goes wrong any more.
+// - A step takes effect only after its saga has started and its dependencies have completed.
+// - A step is compensated only after the steps that depend on it.
+// - In a completed saga, every step has taken effect. In a compensated saga, no compensable effect remains.
+// - Every saga finishes once faults stop.
 #pragma once
 
 #include <map>
@@ -18,7 +18,7 @@
 
 namespace vow::sim::coordinator {
 
-// A step in the place of a branch, as participants are told of it: "-0_2".
+// Decode a step from the branch name under which participants receive it, such as "-0_2".
 [[nodiscard]] sagas::SagaId saga_of(const BranchKey& step);
 [[nodiscard]] std::size_t step_of(const BranchKey& step);
 
@@ -26,14 +26,14 @@ class SagaChecker {
  public:
   explicit SagaChecker(World& world) : world_(world) {}
 
-  // The log holds this, and no replica has applied anything behind it. `begins`: it is the first decision of its
-  // transaction.
+  // Called with a committed command before any replica applies a later one. `begins` is true if the command
+  // is the first decision of its transaction.
   void applying(Term term, const machine::Command& command, bool begins);
-  // A transaction that does a step is being decided. False: its saga does not want it.
+  // Applies the decision of a step's transaction. Returns false if the step is obsolete.
   [[nodiscard]] bool decides(const sagas::StepDecided& step, Term term);
-  // The transaction that does what the record says of a step, if one does.
+  // Returns the transaction that executed or compensated the step in `command`, if any.
   [[nodiscard]] std::optional<txn::Xid> transaction_of(const machine::Command& command) const;
-  // A database has durably done this to a step: it has an effect now, or has none and never will.
+  // Records that a step has durably taken effect, or that it has no effect and never will.
   void settled(const BranchKey& step, bool has_effect);
   void check_end() const;
 

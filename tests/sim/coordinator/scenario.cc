@@ -11,7 +11,7 @@ namespace vow::sim::coordinator {
 namespace {
 
 constexpr machine::Found identity{.cell = 7, .incarnation = 3};
-// Processes have ids beyond those of all nodes.
+// Client process ids are above all node ids.
 constexpr NodeId first_process{1'000};
 
 Rare rare_of(services::Policy policy) {
@@ -134,11 +134,12 @@ std::optional<std::string> CellScenario::what_is_missing() {
   if (auto missing = what_leader_misses()) return missing;
   auto kept = what_is_kept();
   if (!kept) return what_is_written();
-  // Now that all is done, it may be forgotten: not at one leap, where the log is ahead of all clocks.
+  // All work is finished, so decisions can be compacted. Several skips are needed if the log's time is ahead
+  // of all clocks.
   if (!leapt_at_ || world_.clock.now() > *leapt_at_ + 5 * second) {
     leapt_at_ = world_.clock.now();
     world_.leapt += options_.decisions.grace_ms * millisecond + 60 * second;
-    world_.trace.line("time leaps past all deadlines");
+    world_.trace.line("time skips past all deadlines");
   }
   return kept;
 }
@@ -163,7 +164,7 @@ std::optional<std::string> CellScenario::what_users_miss() const {
 
 std::optional<std::string> CellScenario::what_leader_misses() const {
   Host* leader = cluster_->leader();
-  if (leader == nullptr || !coordinator_of(*leader).is_leading()) return "nobody leads";
+  if (leader == nullptr || !coordinator_of(*leader).is_leading()) return "there is no leader";
   const services::Leader& leading = *coordinator_of(*leader).leading();
   for (const txn::State state : {txn::State::open, txn::State::preparing, txn::State::deciding,
                                  txn::State::committing, txn::State::rolling_back}) {
@@ -172,9 +173,9 @@ std::optional<std::string> CellScenario::what_leader_misses() const {
                          txn::name(state));
   }
   if (const std::size_t running = coordinator_of(*leader).machine().sagas().size(); running > 0)
-    return fmt::format("{} sagas run", running);
+    return fmt::format("{} sagas are running", running);
   const locks::Locks& locks = coordinator_of(*leader).machine().locks();
-  if (locks.entries().size() + locks.leases().size() > 0) return "locks or leases are left";
+  if (locks.entries().size() + locks.leases().size() > 0) return "locks or leases remain";
   if (leading.delivery().undelivered() > 0) return "commands are undelivered";
   const std::size_t unfinished = coordinator_of(*leader).machine().decisions().unfinished();
   if (unfinished > 0) return fmt::format("{} decisions are unfinished", unfinished);
@@ -190,16 +191,16 @@ std::optional<std::string> CellScenario::what_is_kept() const {
   return std::nullopt;
 }
 
-// A cell that nobody uses writes nothing.
+// An idle cluster must not write to its log.
 std::optional<std::string> CellScenario::what_is_written() {
   const Index committed = cluster_->checker().committed();
   const Time now = world_.clock.now();
   if (!idle_since_ || idle_since_->second != committed) idle_since_ = {now, committed};
   if (now >= idle_since_->first + 2 * second) return std::nullopt;
-  return fmt::format("the idle cell wrote entry {}", committed.value());
+  return fmt::format("the idle cluster wrote entry {}", committed.value());
 }
 
-// Whoever asks any node about anything that ever was is told what was said before.
+// Queries every node about every transaction, and checks that no earlier outcome is contradicted.
 void CellScenario::check_end() {
   checker_.check_end();
   std::size_t still_known = 0;
@@ -211,7 +212,7 @@ void CellScenario::check_end() {
       checker_.told(host->id(), xid, std::nullopt, answer);
       still_known += answer.verdict == txn::Verdict::committed ? 1 : 0;
       if (coordinator.is_leading() && answer.verdict == txn::Verdict::ask_leader)
-        throw Violation("who leads knows every transaction of its cell", brief(xid) + " is not known");
+        throw Violation("the leader resolves every transaction of its cluster", brief(xid) + " is unresolved");
     }
   }
   if (still_known > 0) world_.happened(Rare::committed_by_bit);

@@ -1,5 +1,5 @@
-// The world of cells: the product's whole coordinator on every node; participants over databases, initiators,
-// watchers and operators around it.
+// The coordinator scenario: the production coordinator on every node, with participants and their databases,
+// initiators, lock clients, a watcher and an operator.
 #pragma once
 
 #include <memory>
@@ -27,7 +27,7 @@ class CellScenario final : public Scenario {
     checker_.applying(at, command);
     lock_checker_.applying(at, command);
   }
-  // A digest goes over all decisions.
+  // A digest covers all decisions, so it is too expensive to compute at every index.
   [[nodiscard]] std::uint64_t compare_every() const override { return 8; }
 
   void begin(const Stage& stage) override;
@@ -58,7 +58,7 @@ class CellScenario final : public Scenario {
   std::unique_ptr<CellNemesis> nemesis_;
   std::unique_ptr<CellOperator> operator_;
   NodeId next_process_;
-  std::optional<Time> leapt_at_;  // past all deadlines, to see everything dropped
+  std::optional<Time> leapt_at_;  // when time last skipped past all deadlines to trigger compaction
   std::optional<std::pair<Time, Index>> idle_since_;
 };
 

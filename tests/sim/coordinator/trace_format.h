@@ -1,4 +1,4 @@
-// What the tests of this folder speak with.
+// Helpers for the tests in this directory.
 #pragma once
 
 #include <string>

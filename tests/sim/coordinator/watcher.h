@@ -1,5 +1,5 @@
-// Somebody who looks: asks any node about any transaction, old and new, also about those of other cells, and
-// settles nothing by it.
+// A read-only client that queries random nodes about recent, old and foreign transactions. Its queries must
+// not change any outcome.
 #pragma once
 
 #include "tests/sim/coordinator/initiator.h"

@@ -1,5 +1,5 @@
-// What carries calls between processes and nodes, and among processes: as the network between the nodes does,
-// it loses, delays, reorders and duplicates, and is cut along the same lines.
+// The transport for calls from client processes. Like the network between nodes, it loses, delays, reorders
+// and duplicates messages, and it obeys the same partitions.
 #pragma once
 
 #include <functional>
@@ -15,15 +15,15 @@ class Wire {
   struct Options {
     double loss = 0;
     double duplication = 0;
-    double late = 0;  // by up to what the nodes' network delays
+    double late = 0;  // probability of an extra delay of up to NetworkOptions::max_late
   };
 
   Wire(World& world, Network& network, const Options& options, Random random)
       : world_(world), network_(network), options_(options), random_(random) {}
 
-  // `arrive` happens at the receiver: perhaps late, perhaps twice, perhaps never.
+  // Runs `deliver` at the receiver: possibly late, twice, or never.
   void carry(NodeId from, NodeId to, const std::function<void()>& arrive);
-  // The next call has been on its way for long, and arrives in this moment.
+  // Delivers the next message without delay, as if it had been sent earlier.
   void hurry() { hurries_ = true; }
 
  private:
