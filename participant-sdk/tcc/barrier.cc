@@ -9,7 +9,7 @@
 namespace vow::record {
 namespace {
 
-constexpr std::array<std::string_view, 5> kinds{"tcc", "hooks", "alone", "step", "xa"};
+constexpr std::array<std::string_view, 5> kinds{"tcc", "hooks", "onephase", "step", "xa"};
 constexpr std::array<std::string_view, 4> states{"attempting", "prepared", "committed", "cancelled"};
 
 template <class Value>

@@ -48,7 +48,7 @@ std::optional<Fault> fault_of_prepared(const LookedAt& in, const PreparedBranch&
 std::optional<Fault> fault_of_ended(const LookedAt& in, const EndedBranch& branch, Outcome outcome) {
   // The only branch of a transaction may be committed without the coordinator, which then knows nothing of
   // it.
-  const bool is_alone = branch.kept_as == "alone";
+  const bool is_alone = branch.kept_as == "onephase";
   const bool committed_too_much =
       branch.committed && !is_alone && (outcome == Outcome::rolled_back || outcome == Outcome::open);
   const bool cancelled_too_much = !branch.committed && outcome == Outcome::committed;
@@ -121,7 +121,7 @@ AuditResult judge(const std::vector<LookedAt>& all, std::uint64_t now_ms) {
     }
     for (std::size_t i = 0; i < in.ended.size(); ++i) {
       Outcome outcome = in.of_ended[i];
-      const bool is_alone = in.ended[i].kept_as == "alone";
+      const bool is_alone = in.ended[i].kept_as == "onephase";
       if (outcome == Outcome::not_ours && !is_alone) continue;  // only the other cell could judge it
       if (outcome == Outcome::transaction_committed) {
         outcome = outcome_by_transaction(in, in.ended[i]);

@@ -1,4 +1,4 @@
-// Texts for what is found about databases.
+// Formatting of findings, and the schema checks shared by all adapters.
 #include "vow/doctor.h"
 
 #include <algorithm>
@@ -14,13 +14,13 @@
 namespace vow {
 
 std::string_view name(severity of) {
-  return std::array{"blocks", "warns", "tells"}.at(static_cast<std::size_t>(of));
+  return std::array{"error", "warning", "info"}.at(static_cast<std::size_t>(of));
 }
 
 std::vector<finding> doctor(resource& of) { return of.database_->examine(); }
 
 std::string to_text(std::vector<finding> found) {
-  if (found.empty()) return "nothing stands in the way\n";
+  if (found.empty()) return "no problems found\n";
   std::stable_sort(found.begin(), found.end(),
                    [](const finding& one, const finding& other) { return one.how < other.how; });
   std::string text;
@@ -51,21 +51,21 @@ std::string missing_in(const std::vector<std::string>& there) {
 std::vector<finding> check_table(const table_facts& seen, const std::string& code) {
   const std::string how = seen.statement.empty() ? "run `vow doctor --fix`" : "run: " + seen.statement;
   if (!seen.exists && seen.may_be_made)
-    return {{severity::tells, code, "there is no table vow_branch yet: who needs it makes it",
-             "nothing; to make it now, " + how}};
+    return {{severity::tells, code, "there is no table vow_branch yet; it is created on first use",
+             "no action is needed; to create it now, " + how}};
   if (!seen.exists)
     return {{severity::warns, code,
-             "there is no table vow_branch, and who connects may not make it: actions (tcc, hooks) fail",
+             "there is no table vow_branch, and this user cannot create it: actions (tcc, hooks) fail",
              "as the owner of the database, " + how}};
   if (const std::string missing = missing_in(seen.columns); !missing.empty())
     return {{severity::blocks, code,
-             "the table vow_branch has no " + missing + ": it is another version's, or another program's",
-             "rename it if it is not Vow's. If it is, see that none of its rows is open and drop it; then " +
+             "the table vow_branch has no " + missing + ": it belongs to another version or application",
+             "rename it if it is not Vow's. If it is, check that all its branches are finished and drop it; then " +
                  how}};
   if (!seen.may_be_used)
     return {
-        {severity::blocks, code, "who connects may not read and write the table vow_branch",
-         "as its owner, run: grant select, insert, update, delete on vow_branch to the one that connects"}};
+        {severity::blocks, code, "this user cannot read and write the table vow_branch",
+         "as its owner, run: grant select, insert, update, delete on vow_branch to the connecting user"}};
   return {};
 }
 

@@ -1,4 +1,4 @@
-// Checks the table vow_branch (record.h), and the columns for versions, in the same way for all kinds of databases.
+// Database-independent checks of the vow_branch table (record.h) and of version columns.
 #pragma once
 
 #include <string>
@@ -9,20 +9,20 @@
 
 namespace vow::sdk {
 
-// What the adapter saw.
+// State of vow_branch as observed by an adapter.
 struct table_facts {
   bool exists = false;
-  bool may_be_made = true;           // by the user that connects
-  bool may_be_used = true;           // read and written
-  std::vector<std::string> columns;  // their names, if it exists
-  std::string statement{};           // creates the table, if a single one does
+  bool may_be_made = true;           // whether the connecting user can create it
+  bool may_be_used = true;           // whether that user can read and write it
+  std::vector<std::string> columns;  // column names, if it exists
+  std::string statement{};           // SQL that creates the table; may be empty
 };
 
-// Empty, or one finding under that code.
+// Returns at most one finding, with the given code.
 [[nodiscard]] std::vector<finding> check_table(const table_facts& seen, const std::string& code);
 
-// `tables`: a row for each table of the program, with its name and whether it has the column. If none has it, the program
-// uses no versions, and nothing is found.
+// Reports tables that lack the version column, unless all do. `tables` has one row per application table: its
+// name and whether it has the column.
 void check_versions(const sql::answer& tables, const std::string& column, std::vector<finding>& into);
 
 }  // namespace vow::sdk

@@ -1,6 +1,5 @@
-// How long each branch has been prepared. XA RECOVER gives no age, so the age of a branch is the time for which this
-// process has known it. A branch that another process left behind seems young at first, and reaches the age that
-// recovery requires a while later.
+// Tracks the age of prepared branches. XA RECOVER reports no age, so it is measured from when this process
+// first saw the branch. A branch orphaned by another process therefore is recovered somewhat later.
 #pragma once
 
 #include <chrono>
@@ -21,7 +20,7 @@ class sightings {
  public:
   using instant = std::chrono::steady_clock::time_point;
 
-  // `listed` must be complete: branches that are no longer in it are forgotten.
+  // Returns the listed branches with their ages. `listed` must be complete: other branches are forgotten.
   [[nodiscard]] std::vector<database::found> see(const std::vector<preparation>& listed, instant now) {
     const std::lock_guard lock(mutex_);
     std::map<std::string, instant> still;
@@ -36,7 +35,7 @@ class sightings {
     return seen;
   }
 
-  // None: it was not in the last list, or is forgotten.
+  // Returns when the branch was first seen, or nullopt if it is not tracked.
   [[nodiscard]] std::optional<instant> first(const preparation& which) {
     const std::lock_guard lock(mutex_);
     const auto known = first_.find(which.name());
@@ -48,7 +47,7 @@ class sightings {
   }
 
  private:
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards first_seen_
   std::map<std::string, instant> first_;
 };
 

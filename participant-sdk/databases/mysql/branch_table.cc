@@ -19,17 +19,17 @@ std::string table_in(const std::string& database) {
 
 namespace {
 
-// Its errors name the branch, and do not show what the program keeps.
+// Returns a statement runner whose errors name the branch and omit the SQL, which contains the payload.
 sql::run_function runs_for(const preparation& as, session& on) {
   return [&as, &on](const std::string& sql) {
     sql::answer all;
     if (const auto problem = on.try_run(sql, &all))
-      throw failure(*problem, "using the table vow_branch for " + as.name(), as.xid);
+      throw failure(*problem, "accessing vow_branch for " + as.name(), as.xid);
     return all;
   };
 }
 
-// The table's engine; empty if there is no such table, or this user may not see it.
+// Returns the table's storage engine, or an empty string if the table is missing or invisible to this user.
 std::string engine(session& on, const std::string& table) {
   const auto found = on.run(
       "SELECT engine FROM information_schema.tables WHERE table_schema=DATABASE() AND "
@@ -38,15 +38,15 @@ std::string engine(session& on, const std::string& table) {
   return found.rows.empty() ? std::string() : sql::text(found.rows[0].at(0));
 }
 
-// No error of the COMMIT proves that the server has not committed and will not.
+// Any error from COMMIT leaves the outcome unknown.
 void commit(session& on, const preparation& as) {
   const auto problem = on.try_run("RELEASE SAVEPOINT vow_work");
   if (problem && problem->number == number::no_such_savepoint) throw failures::ended_by_its_work(as);
-  if (problem) throw failure(*problem, "the end of the local transaction of " + as.name(), as.xid);
+  if (problem) throw failure(*problem, "finishing the local transaction of " + as.name(), as.xid);
   if (const auto doubt = on.try_run("COMMIT")) throw failures::local_commit_in_doubt(as, doubt->words);
 }
 
-// It looks first, since a user that may use the table is not always allowed to create it.
+// Checks for the table first, because a user with access to it may lack the CREATE privilege.
 void make_table(session& on, const std::string& name, std::string_view statement) {
   if (engine(on, name).empty()) on.run(std::string(statement));
   if (const std::string is = engine(on, name); is != "InnoDB") throw failures::wrong_engine(name, is, name);
@@ -54,7 +54,8 @@ void make_table(session& on, const std::string& name, std::string_view statement
 
 }  // namespace
 
-// The caller's own branch may have the pool's last connection. Names are bytes: no collation may take two for the same.
+// Uses an unpooled connection, because the caller's branch may hold the last pooled one. Names are VARBINARY
+// so that no collation treats distinct names as equal.
 std::string server::make_fence_table() {
   const auto on = fresh();
   make_table(*on, "vow_fence",
@@ -78,13 +79,13 @@ void record_book::look_for_table() {
 
 void record_book::transact(const preparation& as, const transaction& work) {
   server::lease on = in_.take();
-  const sdk::AtExit end([&] { give_back(std::move(on)); });  // which rolls back what is not committed
+  const sdk::AtExit end([&] { give_back(std::move(on)); });  // rolls back uncommitted work
   for (const char* each : {"SET SESSION autocommit=0", "SAVEPOINT vow_work"}) on->run(each);
   const auto ask = [&](const row_request& about) {
     try {
       return answer_row(*on, in_.how().version_column, about);
     } catch (const sql::failure& why) {
-      if (is_passing(why.about())) throw failure(why.about(), "asking for a row of " + about.table, as.xid);
+      if (is_passing(why.about())) throw failure(why.about(), "accessing a row of " + about.table, as.xid);
       throw;
     }
   };
@@ -94,10 +95,10 @@ void record_book::transact(const preparation& as, const transaction& work) {
     commit(*on, as);
   } catch (const error&) {
     throw;
-  } catch (const refused&) {  // whatever the database said last
+  } catch (const refused&) {  // regardless of the connection's last error
     throw;
   } catch (const std::exception& why) {
-    // A transient error is reported as retryable. Any other exception is the program's own.
+    // Report transient database errors as retryable; rethrow the application's other exceptions.
     const sql::problem said = on->connection().problem_of(why);
     if (!is_passing(said)) throw;
     throw failure(said, "the local transaction of " + as.name() + " (" + why.what() + ")", as.xid);

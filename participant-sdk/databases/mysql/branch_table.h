@@ -1,12 +1,12 @@
-// The table vow_branch in MariaDB or MySQL, and local transactions that write it together with a program's
-// work.
+// The vow_branch table in MariaDB and MySQL, and local transactions that update it atomically with the
+// application's work.
 //
-// These transactions run in READ COMMITTED, where looking for a row that does not exist locks no gap. Two
-// transactions that have locked the same gap and then insert into it would wait for each other.
+// These transactions run at READ COMMITTED, where a lookup of a missing row takes no gap lock. Two
+// transactions that lock the same gap and then insert into it would deadlock.
 //
-// The program's work may end the transaction by accident: by COMMIT, by a change of tables, or by going on
-// after a deadlock. This is noticed because the savepoint is gone. Autocommit is off, so that what the work
-// does after that is not committed either. What it did before its own COMMIT stays committed.
+// The application may end the transaction by accident: with COMMIT, with DDL, or by continuing after a
+// deadlock. A missing savepoint reveals this. Autocommit is off, so later statements are not committed, but
+// statements before the application's own COMMIT stay committed.
 #pragma once
 
 #include <atomic>
@@ -21,10 +21,10 @@ class server;
 
 extern const sql::dialect dialect;
 
-// The table's name with that of its database, since the work may have changed to another database.
+// Returns the table name qualified with `database`, since the application may change the default database.
 [[nodiscard]] std::string table_in(const std::string& database);
 
-// Thread-safe. The table is in the database that connections are opened in.
+// Thread-safe. The table is in the connections' initial database.
 class record_book final : public sql::book {
  public:
   record_book(server& in, std::chrono::milliseconds retention) : book(dialect, retention), in_(in) {}

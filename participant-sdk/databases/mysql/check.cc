@@ -18,7 +18,7 @@ struct server_version {
   bool is_mariadb = false;
   int number = 0;  // 101119 is 10.11.19
 
-  // `text` is what VERSION() returns.
+  // Parses the result of VERSION().
   [[nodiscard]] static server_version parse(const std::string& text) {
     server_version version;
     version.is_mariadb = text.find("MariaDB") != std::string::npos;
@@ -57,70 +57,70 @@ settings settings_of(session& on) {
   return all;
 }
 
-// Whether the server keeps what is prepared, also in a cluster, and whether it takes changes.
+// Checks the server's version, replication mode and writability.
 void judge_server(const settings& all, const std::string& version, std::vector<finding>& found) {
   if (!server_version::parse(version).keeps_prepared()) {
     found.push_back(
         {severity::blocks, "VOW-5130",
-         "the server, version " + version + ", forgets prepared transactions when their connection closes",
+         "server version " + version + " rolls back prepared transactions on disconnect",
          "upgrade to MariaDB 10.5 or MySQL 5.7.7, or later"});
   }
   if (is_on(all, "wsrep_on")) {
     found.push_back({severity::blocks, "VOW-5131",
                      "the server is a node of a Galera cluster (wsrep_on), which does not replicate prepared "
                      "transactions",
-                     "use a server outside of the cluster, with ordinary replication"});
+                     "use a server outside the cluster, with standard replication"});
   }
   if (!value_of(all, "group_replication_group_name").empty()) {
     found.push_back(
         {severity::warns, "VOW-5142",
-         "the server is a member of a replication group: whether one that takes over has all "
-         "that is prepared was never tried with Vow",
-         "use a server outside of the group; or a single primary, and end what is prepared before "
-         "it is changed"});
+         "the server uses group replication, which is untested with Vow: a failover may lose prepared "
+         "transactions",
+         "use a server outside the group, or use single-primary mode and finish all prepared transactions "
+         "before changing the primary"});
   }
   if (is_on(all, "read_only") || is_on(all, "super_read_only")) {
-    found.push_back({severity::blocks, "VOW-5133", "the server is read_only: probably a replica",
+    found.push_back({severity::blocks, "VOW-5133", "the server is read_only and may be a replica",
                      "connect to the primary, or SET GLOBAL read_only = 0"});
   }
 }
 
-// Settings with which a loss of power can destroy data.
+// Checks for settings that can lose data on power failure.
 void judge_memory(const settings& all, std::vector<finding>& found) {
   const std::string flush = value_of(all, "innodb_flush_log_at_trx_commit");
   if (flush != "1") {
     found.push_back(
         {severity::blocks, "VOW-5132",
-         "innodb_flush_log_at_trx_commit is " + flush + ": what is prepared may be lost with the power",
-         "SET GLOBAL innodb_flush_log_at_trx_commit = 1, and the same in the server's configuration"});
+         "innodb_flush_log_at_trx_commit is " + flush + ": a power failure can lose prepared transactions",
+         "SET GLOBAL innodb_flush_log_at_trx_commit = 1, and update the server's configuration file"});
   }
   const std::string method = value_of(all, "innodb_flush_method");
   if (value_of(all, "innodb_doublewrite") == "OFF" || method == "nosync" || method == "O_DIRECT_NO_FSYNC") {
     found.push_back({severity::warns, "VOW-5143",
                      "innodb_doublewrite is " + value_of(all, "innodb_doublewrite") +
                          " and innodb_flush_method " + method +
-                         ": a loss of power can tear pages, and what is prepared with them",
+                         ": a power failure can cause torn pages and lose prepared transactions",
                      "set innodb_doublewrite = ON and innodb_flush_method = O_DIRECT in the server's "
                      "configuration, and restart it"});
   }
   if (is_on(all, "log_bin") && value_of(all, "sync_binlog") != "1") {
     found.push_back({severity::warns, "VOW-5134",
                      "sync_binlog is " + value_of(all, "sync_binlog") +
-                         ": after a loss of power, replicas may differ from what was prepared and committed",
-                     "SET GLOBAL sync_binlog = 1, and the same in the server's configuration"});
+                         ": after a power failure, replicas may diverge from the primary",
+                     "SET GLOBAL sync_binlog = 1, and update the server's configuration file"});
   }
 }
 
-// Each branch holds its connection until it is ended.
+// A branch may hold its connection until phase two.
 void judge_room(const settings& all, std::uint32_t wanted, std::vector<finding>& found) {
   const std::string text = value_of(all, "max_connections");
   const unsigned long room = std::strtoul(text.c_str(), nullptr, 10);
   if (text.empty() || room > wanted) return;
   found.push_back({severity::warns, "VOW-5141",
-                   "the server takes " + text + " connections, and one process may hold " +
-                       std::to_string(wanted) + ", each until its branch is ended",
+                   "the server allows " + text + " connections, and one process may hold " +
+                       std::to_string(wanted) + ", each until its branch finishes",
                    "SET GLOBAL max_connections = " + std::to_string(4 * wanted) +
-                       ", and the same in the server's configuration; or lower options::connections_max"});
+                       ", and update the server's configuration file; or lower options::max_connections"});
 }
 
 void check_tables(session& on, std::vector<finding>& found) {
@@ -134,49 +134,49 @@ void check_tables(session& on, std::vector<finding>& found) {
   for (const auto& row : others)
     names += (names.empty() ? "" : ", ") + sql::text(row.at(0)) + " (" + sql::text(row.at(1)) + ")";
   found.push_back({severity::warns, "VOW-5136",
-                   "changes of these tables cannot be rolled back nor prepared: " + names,
+                   "changes to these tables cannot be prepared or rolled back: " + names,
                    "ALTER TABLE ... ENGINE = InnoDB, or keep them out of transactions"});
 }
 
-// A proxy sends its own session number in its greeting; the server behind it has another one. The greeting of
-// MySQL has only 32 bits of the number.
+// Detects a proxy by comparing the session ID from the handshake with the server's. MySQL's handshake carries
+// only the low 32 bits.
 void check_proxy(session& on, std::vector<finding>& found) {
   const std::int64_t behind = sql::number(on.run("SELECT CONNECTION_ID() & 0xffffffff").rows.at(0).at(0));
   const std::int64_t greeted = on.connection().number() & 0xffffffff;
   if (behind == greeted) return;
   found.push_back(
       {severity::blocks, "VOW-5137",
-       "a proxy (such as MaxScale or ProxySQL) stands before the server: it may send the statements of one "
+       "a proxy (such as MaxScale or ProxySQL) is in front of the server and may route the statements of one "
        "branch to several servers or sessions",
-       "connect to the server itself, or to a listener that gives each connection one session of the "
-       "primary, and accept VOW-5137"});
+       "connect directly to the server, or pin each connection to one session on the "
+       "primary, and add VOW-5137 to options::ignored_findings"});
 }
 
 void check_rights(session& on, std::vector<finding>& found) {
   if (const auto problem = on.try_run("XA RECOVER")) {
     found.push_back(
         {severity::blocks, "VOW-5138",
-         std::string("this user may not list what is prepared (XA RECOVER: ") + problem->words + ")",
+         std::string("this user is not allowed to list prepared transactions (XA RECOVER: ") + problem->words + ")",
          "on MySQL 8: GRANT XA_RECOVER_ADMIN ON *.* TO the user"});
   }
   if (const auto problem = on.try_run("SELECT COUNT(*) FROM information_schema.innodb_trx")) {
     found.push_back(
         {severity::warns, "VOW-5139",
-         std::string("branches that changed nothing cannot be told, and are prepared like others (") +
+         std::string("read-only branches cannot be detected and will be prepared (") +
              problem->words + ")",
-         "GRANT PROCESS ON *.* TO the user, or set find_read_only to false, which spares a round trip"});
+         "GRANT PROCESS ON *.* TO the user, or set detect_read_only to false, which saves a round trip"});
   }
   if (on.server().is_mariadb) return;
   if (const auto problem = on.try_run("SELECT COUNT(*) FROM performance_schema.data_lock_waits")) {
     found.push_back(
         {severity::warns, "VOW-5145",
-         std::string("deadlocks with other databases are not found, and end by the time limits of locks (") +
+         std::string("cross-database deadlocks cannot be detected and last until a lock timeout (") +
              problem->words + ")",
          "GRANT SELECT ON performance_schema.* TO the user"});
   }
 }
 
-// What the user may do with the table vow_branch, and whether it is the one of this version.
+// Checks the schema of vow_branch and the user's privileges on it.
 std::vector<finding> check_records(session& on) {
   sdk::table_facts seen;
   seen.statement = record_book::table_sql;
@@ -203,8 +203,8 @@ std::vector<finding> judge(const settings& all, const std::string& version, cons
   if (const std::string engine = value_of(all, "default_storage_engine"); engine != "InnoDB") {
     found.push_back(
         {severity::warns, "VOW-5135",
-         "tables are made with the engine " + engine + " unless they name another: it cannot be rolled back",
-         "SET GLOBAL default_storage_engine = InnoDB, and the same in the server's configuration"});
+         "default_storage_engine is " + engine + ", which does not support transactions",
+         "SET GLOBAL default_storage_engine = InnoDB, and update the server's configuration file"});
   }
   return found;
 }
@@ -237,8 +237,8 @@ void refuse_unusable(const std::vector<finding>& found, const options& with, con
         std::find(with.accept.begin(), with.accept.end(), each.code) != with.accept.end();
     if (each.how != severity::blocks || is_accepted) continue;
     throw misuse({.code = each.code,
-                  .what = "the database " + database + " cannot be used as it is: " + each.what,
-                  .hint = each.remedy + "; or take the risk expressly, with this code in options.accept",
+                  .what = "the database " + database + " is misconfigured: " + each.what,
+                  .hint = each.remedy + "; or accept the risk by adding this code to options::ignored_findings",
                   .xid = {}});
   }
 }

@@ -1,5 +1,5 @@
-// Checks whether a server is set up so that its votes can be relied on: for `vow doctor`, and before a
-// resource starts. It changes nothing.
+// Read-only checks that a server is configured for durable prepared transactions. Used by `vow doctor` and
+// when a resource starts.
 #pragma once
 
 #include <map>
@@ -14,17 +14,17 @@
 namespace vow::mysql {
 
 using settings = std::map<std::string, std::string>;
-// What can be judged from the settings alone. `version` is what VERSION() returns.
+// Checks the global variables. `version` is the result of VERSION().
 [[nodiscard]] std::vector<finding> judge(const settings& all, const std::string& version,
                                          const options& with = {});
 
-// `on` must be connected to the database that the branches use, as their user. Throws if the server does not
-// answer.
+// Checks the settings, privileges and tables. `conn` must use the same database and user as the branches.
+// Throws if the server does not respond.
 [[nodiscard]] std::vector<finding> check(session& on, const options& with = {});
-// As check(), and also examines the table vow_branch.
+// Runs check(), and also checks the vow_branch table and the version columns.
 [[nodiscard]] std::vector<finding> examine(session& on, const options& with = {});
 
-// Throws for the first finding that makes the server unusable and is not accepted. `database` names it.
+// Throws for the first error finding that is not in options::ignored_findings.
 void refuse_unusable(const std::vector<finding>& found, const options& with, const std::string& database);
 
 }  // namespace vow::mysql

@@ -1,5 +1,4 @@
-// What the server and its client library say, translated into errors of Vow with one code for each thing that a
-// caller can do about it.
+// Maps server and client library errors to vow::error, with one code for each distinct remedy.
 #pragma once
 
 #include <string>
@@ -10,7 +9,7 @@
 
 namespace vow::mysql {
 
-// Error numbers of the server and of the client library. Each vendor's header names only some of them.
+// Error numbers of the server and the client library. Neither vendor's header defines all of them.
 namespace number {
 inline constexpr unsigned changed_since_read = 1020;  // MariaDB
 inline constexpr unsigned too_many_connections = 1040;
@@ -18,7 +17,7 @@ inline constexpr unsigned no_such_table = 1146;
 inline constexpr unsigned lock_wait_timeout = 1205;
 inline constexpr unsigned deadlock = 1213;
 inline constexpr unsigned access_denied = 1227;
-inline constexpr unsigned no_such_savepoint = 1305;  // also: no such procedure
+inline constexpr unsigned no_such_savepoint = 1305;  // also reported for a missing procedure
 inline constexpr unsigned xa_unknown = 1397;         // XAER_NOTA
 inline constexpr unsigned xa_wrong_state = 1399;     // XAER_RMFAIL
 inline constexpr unsigned xa_rolled_back = 1402;     // XA_RBROLLBACK
@@ -29,12 +28,12 @@ inline constexpr unsigned out_of_sync = 2014;        // CR_COMMANDS_OUT_OF_SYNC
 inline constexpr unsigned answer_unreadable = 2027;  // CR_MALFORMED_PACKET
 }  // namespace number
 
-// Whether the connection is unusable, and it is not known whether the statement took effect.
+// Returns true if the connection is unusable. The statement may or may not have taken effect.
 [[nodiscard]] bool is_lost(const sql::problem& why);
-// Whether the same work may succeed in a new transaction.
+// Returns true if the same work may succeed in a new transaction.
 [[nodiscard]] bool is_passing(const sql::problem& why);
 
-// `doing` is what failed: "XA PREPARE on orders-db".
+// Converts a database error. `operation` describes what failed, for example "XA PREPARE on orders-db".
 [[nodiscard]] error failure(const sql::problem& why, const std::string& doing, std::string xid = {});
 
 }  // namespace vow::mysql

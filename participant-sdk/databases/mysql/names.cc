@@ -19,7 +19,7 @@ bool take_lock(session& on, const std::string& name, std::chrono::milliseconds w
 }
 
 void release_lock(session& on, const std::string& name) {
-  (void)on.try_run("DO RELEASE_LOCK('" + name + "')");  // if this fails, the lock ends with the session
+  (void)on.try_run("DO RELEASE_LOCK('" + name + "')");  // on failure, the lock ends with the session
 }
 
 std::string lock_holder(session& on, const std::string& name) {

@@ -32,17 +32,17 @@ namespace {
 
 error held_by_another(const preparation& which, ending how, const std::string& holder) {
   return failures::held_by_another(which, verb(how),
-                                   holder.empty() ? "a session of the server that Vow does not know"
-                                                  : "session " + holder + " of the server");
+                                   holder.empty() ? "an unknown server session"
+                                                  : "server session " + holder);
 }
 
-// None: the branch has ended. Otherwise the connection was lost in it, so that it may have ended.
+// Returns nullopt if the branch is finished, or the error if a lost connection left it unknown.
 std::optional<sql::problem> try_to_end(server& at, const preparation& which, ending how,
                                        const std::string& prepared_on) {
   const std::string name = xa_name(which);
   const auto fresh = at.fresh();
   session& on = *fresh;
-  // While we have the lock, no other session of Vow works on the branch, prepares it or ends it.
+  // While this lock is held, no other Vow session runs, prepares or finishes the branch.
   if (!take_lock(on, lock_name(which), at.how().release_wait)) {
     throw held_by_another(which, how, lock_holder(on, lock_name(which)));
   }
@@ -58,7 +58,7 @@ std::optional<sql::problem> try_to_end(server& at, const preparation& which, end
   const bool is_there =
       prepared_on.empty() ? at.is_same_server(on.server().identity) : prepared_on == on.server().identity;
   if (how == ending::rollback || is_there) return std::nullopt;
-  throw failures::other_server(which, prepared_on.empty() ? "not known" : prepared_on, on.server().identity);
+  throw failures::other_server(which, prepared_on.empty() ? "unknown" : prepared_on, on.server().identity);
 }
 
 }  // namespace
@@ -72,7 +72,7 @@ void end_by_name(server& at, const preparation& which, ending how, const std::st
       lost = try_to_end(at, which, how, prepared_on);
     } catch (const error& why) {
       if (why.outcome() == outcome::unknown) throw;
-      throw not_ended(*lost, which, how);  // it may have ended before
+      throw not_ended(*lost, which, how);  // the earlier attempt may have succeeded
     }
   }
 }

@@ -1,15 +1,13 @@
-// Ends a prepared branch by its name, from a connection that has not prepared it. This is needed after its
-// process, its connection or its server is gone, and always on a server that detaches branches at prepare.
+// Commits or rolls back a prepared branch by name, from a connection that did not prepare it. This is needed
+// after a process, connection or server fails, and on servers that detach branches at prepare.
 //
-//   XA COMMIT says     the name is listed in XA RECOVER    so
-//   done               -                                   it is committed, now
-//   unknown (NOTA)     yes                                 a living session holds it: later, or there
-//   unknown (NOTA)     no                                  it was ended before, if this is the server that
-//                                                          prepared it
-//   rolled back (1402) -                                   it had written nothing: MariaDB keeps the name,
-//                                                          but not the locks, of a branch that only locked
-//                                                          and whose session ended
-//   lost               -                                   not known: later. All of this can be repeated
+//    XA COMMIT result     In XA RECOVER   Meaning
+//    success              -               committed now
+//    XAER_NOTA            yes             still attached to a live session; retry later
+//    XAER_NOTA            no              already finished, if this is the server that prepared it
+//    XA_RBROLLBACK        -               it wrote nothing: when the session of a branch that only took
+//                                         locks ends, MariaDB keeps the name but drops the locks
+//    connection lost      -               unknown; retry later, since all of this is idempotent
 #pragma once
 
 #include <cstdint>
@@ -23,18 +21,18 @@
 namespace vow::mysql {
 
 enum class ending : std::uint8_t { commit, rollback };
-// "XA COMMIT"
+// Returns "XA COMMIT" or "XA ROLLBACK".
 [[nodiscard]] std::string verb(ending how);
 
-// Waits at most options.release_wait for a session that still has the branch, and a second more (release.h).
-// `prepared_on` is the identity of the server where the branch was prepared. If it is empty, it is not known;
-// then that of the server which `at` saw first is taken.
+// Finishes the branch. Waits up to options::release_timeout for a session that still holds it, plus one
+// second (see release.h). `prepared_on` identifies the server that prepared the branch; if empty, the first
+// server that `owner` connected to is assumed.
 void end_by_name(server& at, const preparation& which, ending how, const std::string& prepared_on = {});
 
-// If the connection was lost, the error does not tell whether the branch has ended.
+// Returns the error for a failed phase two. If the connection was lost, the branch may be finished.
 [[nodiscard]] error not_ended(const sql::problem& why, const preparation& which, ending how);
 
-// Whether it is prepared in the server, whoever holds it.
+// Returns true if XA RECOVER lists the branch, whether or not a session holds it.
 [[nodiscard]] bool is_listed(session& on, const preparation& which);
 
 }  // namespace vow::mysql

@@ -7,7 +7,7 @@
 namespace vow::mysql {
 namespace {
 
-// The prepared branches whose lock nobody else holds: `own`, and some 1,000 others.
+// Returns the prepared branches whose lock no other session holds. Checks `own` and up to about 1,000 others.
 std::vector<preparation> free_now(session& on, const preparation& own) {
   std::vector<preparation> asked, free;
   std::string question = "SELECT 1";

@@ -1,16 +1,15 @@
-// When a prepared branch can be ended by its name, after the session that prepared it has ended.
+// Determines when it is safe to finish a prepared branch by name after its session has ended.
 //
-// When a session ends, its prepared branch is released in three steps: first XA COMMIT in other sessions
-// finds the name, then the lock of the branch is free, and then InnoDB lets go of the work. XA COMMIT and XA
-// ROLLBACK before the last step report success but have no effect: the work stays prepared, its rows stay
-// locked, and nobody can end it until the server restarts. In MariaDB 10.11 this happened to one to five
-// branches of a hundred if somebody was waiting for their locks.
+// When a session ends, the server releases its prepared branch in three steps: the name becomes visible to XA
+// COMMIT in other sessions, the branch's named lock is released, and InnoDB detaches the transaction. Before
+// the last step, XA COMMIT and XA ROLLBACK report success but have no effect: the transaction stays prepared,
+// its rows stay locked, and it cannot be finished until the server restarts. On MariaDB 10.11 this affected
+// 1-5% of branches whose lock had a waiter.
 //
-// The server does not tell when the last step is done. It follows the second one within microseconds. If the
-// server's thread had to wait for a processor, it took more than a millisecond once in a thousand times, and
-// never ten. So a branch is ended only a whole second after its lock was seen free. The locks of all prepared
-// branches are checked together: a process that leaves many branches behind costs one such wait, not one for
-// each branch.
+// The last step cannot be observed. It normally follows the second within microseconds; under CPU contention
+// it took over 1 ms in 0.1% of cases, and never 10 ms. A branch is therefore finished only one second after
+// its lock was seen free. The locks of all prepared branches are checked together, so a process that orphans
+// many branches costs only one wait.
 #pragma once
 
 #include "participant-sdk/databases/mysql/branch_ages.h"
@@ -18,8 +17,9 @@
 
 namespace vow::mysql {
 
-// Returns once InnoDB has let go of `which`. The session `on` must have the lock of that branch. `free` records when each
-// branch's lock was first seen free. If another session turns out to hold the branch, the caller removes it from `free`.
+// Blocks until InnoDB has detached the branch. `conn` must hold the branch's lock. `unlocked_since` records
+// when each lock was first seen free; the caller must remove a branch from it if another session turns out to
+// hold that branch.
 void wait_for_release(session& on, const preparation& which, sightings& free);
 
 }  // namespace vow::mysql

@@ -21,7 +21,7 @@ std::unique_ptr<database> open(sql::connect_function connect, options with) {
   auto made = std::make_unique<server>(std::move(connect), std::move(with));
   const auto first = made->fresh();
   refuse_unusable(check(*first, made->how()), made->how(), first->home());
-  // Branches on MySQL write to the table (xa_branch::keep_locks()).
+  // Branches on MySQL write to vow_branch; see xa_branch::keep_locks().
   if (first->server().detaches_at_prepare) {
     made->records()->make();
     for (const char* use : {"INSERT INTO vow_branch SELECT * FROM vow_branch WHERE 1 = 0",
@@ -42,7 +42,7 @@ server::server(sql::connect_function connect, options with)
             return failures::none_free(options_.connections_max, options_.connection_wait.count());
           }) {}
 
-// Whatever the program's function throws.
+// Converts any exception from the application's connect function to vow::error.
 std::unique_ptr<sql::connection> server::connected() const {
   try {
     return connect_();
@@ -100,7 +100,7 @@ server::lease server::take(instant deadline) {
 
 server::lease server::take_with_lock(const std::string& lock, instant deadline, bool& has_lock,
                                      const std::string& then, const std::stop_token& stop) {
-  // Branches at work leave places for the steps of actions, which they may wait for.
+  // Branches leave spare connections for the action callbacks that they may wait for.
   lease on =
       sessions_.take(std::chrono::steady_clock::now() + options_.connection_wait, sessions_.reserve(), stop);
   while (on.is_reused()) {
@@ -109,7 +109,7 @@ server::lease server::take_with_lock(const std::string& lock, instant deadline, 
     has_lock = !on->try_run(setup(*on, deadline, has_got, options_.isolation), then);
     if (has_lock) return on;
     if (!on->try_run(setup(*on, deadline, is_at_home, options_.isolation)))
-      break;  // another session has the lock, or what follows has failed
+      break;  // another session holds the lock, or the next statement failed
     on.replace();
   }
   if (!on.is_reused()) on->run(setup(*on, deadline, "1", options_.isolation));
@@ -122,9 +122,9 @@ void give_back(server::lease on) {
   if (on->renew()) on.give_back();
 }
 
-// The session keeps the lock of the branch until the branch is over or the session ends. It takes the lock
-// before it reads the list of prepared branches: a branch that is not listed while nobody else has its lock
-// is not prepared, and will not be.
+// The session holds the branch's lock until the branch finishes or the session ends. It takes the lock before
+// listing prepared branches: a branch that is unlisted while no other session holds its lock is not prepared
+// and never will be.
 std::unique_ptr<branch> server::begin(const beginning& how) {
   const std::string start = "XA START " + xa_name(how.as);  // throws if the name is malformed
   bool is_alone = false;
@@ -140,8 +140,8 @@ std::unique_ptr<branch> server::begin(const beginning& how) {
     return std::make_unique<xa_branch>(*this, std::move(on), how.as);
   }
   give_back(std::move(on));
-  if (found == prepared.end()) throw failures::repeated(how.as, "being worked on by another session");
-  throw already_prepared(failures::repeated(how.as, "prepared already, as " + found->name()).about(), *found);
+  if (found == prepared.end()) throw failures::repeated(how.as, "active in another session");
+  throw already_prepared(failures::repeated(how.as, "already prepared as " + found->name()).about(), *found);
 }
 
 void server::commit_prepared(const preparation& which) { end_by_name(*this, which, ending::commit); }
@@ -154,17 +154,18 @@ std::vector<database::found> server::list_prepared() {
 
 bool server::alone(const std::function<void()>& task) {
   const auto on = fresh();
-  // A database may have any name, but MySQL allows 64 characters for a lock.
+  // Hash the database name, because MySQL limits lock names to 64 characters.
   const std::string lock = "vow.recovery." + std::to_string(sql::hash_of(on->home()));
   if (!take_lock(*on, lock, std::chrono::seconds(0))) return false;
-  // Releases the lock explicitly: the server takes a while to notice that a session was closed.
+  // Release the lock explicitly: the server takes a while to notice a closed session.
   const sdk::AtExit release([&] { release_lock(*on, lock); });
   task();
   return true;
 }
 
-// MariaDB shows who waits in a table that is not renewed while somebody reads it every few milliseconds. So a statement
-// that takes long counts as waiting while any waits.
+// MariaDB reports lock waits in a cached table that is never refreshed while it is polled every few
+// milliseconds. Instead, any long-running statement counts as blocked while the server has at least one row
+// lock wait.
 std::vector<std::int64_t> server::waiting(const std::vector<std::int64_t>& sessions,
                                           std::chrono::milliseconds at_least) {
   const char* const question =

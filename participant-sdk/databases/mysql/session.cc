@@ -9,7 +9,7 @@ namespace vow::mysql {
 
 namespace {
 
-// An SQL expression: assignments for a SET, of all that the program's function may have set when it connected.
+// Returns an SQL expression that yields a SET statement for the variables that a connect function may set.
 std::string setting_up(const std::string& isolation_variable) {
   std::string all = "CONCAT('SET SESSION ',";
   for (const char* number :
@@ -27,8 +27,8 @@ std::string setting_up(const std::string& isolation_variable) {
 
 session::session(std::unique_ptr<sql::connection> on) : connection_(std::move(on)) {
   if (connection_ == nullptr) throw failures::no_connection();
-  // MySQL has server_uuid, MariaDB has server_uid. Both stay the same when the server restarts. A clone of the
-  // server may have the same one; port and directory tell clones on one host apart.
+  // MySQL has server_uuid and MariaDB has server_uid; both survive restarts. A clone may share the ID, so the
+  // port and data directory distinguish clones on one host.
   for (const auto& row :
        run("SHOW SESSION VARIABLES WHERE Variable_name IN ('server_uuid', 'server_uid', "
            "'server_id', 'hostname', 'port', 'datadir', 'xa_detach_on_prepare', 'tx_isolation', "
@@ -81,7 +81,7 @@ std::string session::is_at_home() const {
 bool session::renew() {
   connection_->end_work();
   if (!connection_->reset()) return false;
-  // Most programs have set nothing that a reset does not bring back.
+  // For most applications, the reset alone restores all settings.
   if (!is_reset_enough_) {
     sql::answer now;
     if (try_run("SELECT DATABASE()," + setting_up(isolation_variable_), &now)) return false;

@@ -1,4 +1,4 @@
-// A connection, the server that it leads to, and how its session is set up.
+// A connection together with its server's identity and its initial session state.
 #pragma once
 
 #include <cstdint>
@@ -13,10 +13,10 @@
 
 namespace vow::mysql {
 
-// Which server it is, as far as servers tell, and how it behaves.
+// Identity and capabilities of a server.
 struct server_facts {
   std::string identity;
-  // MySQL since 8.0.29: a prepared branch belongs to no connection, and any connection may end it.
+  // True on MySQL 8.0.29 and later, where a prepared branch is detached and any connection may finish it.
   bool detaches_at_prepare = false;
   bool is_mariadb = false;
 };
@@ -24,31 +24,31 @@ struct server_facts {
 // Not thread-safe.
 class session {
  public:
-  // Asks who the server is.
+  // Queries the server's identity and the session's settings.
   explicit session(std::unique_ptr<sql::connection> on);
 
-  // None: the statement succeeded.
+  // Runs a statement. Returns the error, or nullopt on success.
   std::optional<sql::problem> try_run(const std::string& sql, sql::answer* into = nullptr);
-  // Both, or the first alone if it fails. MariaDB takes them in one round trip.
+  // Runs `first` and, if it succeeds, `second`. Takes one round trip on MariaDB.
   std::optional<sql::problem> try_run(const std::string& first, const std::string& second);
-  // Throws what failure() makes of a problem.
+  // Runs a statement. Throws vow::error on failure.
   sql::answer run(const std::string& sql);
   [[nodiscard]] sql::connection& connection() const { return *connection_; }
 
   [[nodiscard]] const server_facts& server() const { return server_; }
-  // As the server counts its sessions. A proxy may have said another number when the connection was opened.
+  // Returns CONNECTION_ID(), which may differ from the ID in a proxy's handshake.
   [[nodiscard]] std::int64_t number() const { return number_; }
-  // The default database of the session when it was opened; empty if there was none.
+  // Returns the session's initial default database, or an empty string if it had none.
   [[nodiscard]] const std::string& home() const { return home_; }
-  // An SQL condition: the session is in that database, and behaves as at first. The user may have chosen another one,
-  // which a reset keeps; and a reset takes over what the server's settings say now.
+  // Returns an SQL condition that holds if the default database and xa_detach_on_prepare are unchanged. A
+  // reset keeps a database that the application selected, and picks up the server's current global settings.
   [[nodiscard]] std::string is_at_home() const;
-  // Makes the session as it was when it was opened: an open transaction is rolled back, locks and temporary tables are
-  // gone. False: that has failed, and the session must be closed.
+  // Restores the initial session state: rolls back any transaction and drops locks and temporary tables.
+  // Returns false on failure; the session must then be closed.
   [[nodiscard]] bool renew();
-  // The last call for a session that is as new and is not kept.
+  // Returns a clean connection to the application's pool. Must be the last call.
   void hand_back() { connection_->hand_back(); }
-  // An assignment, for a SET. Empty: nothing is to be set.
+  // Returns the SET assignment for an isolation level, or an empty string for the server's default.
   [[nodiscard]] std::string isolated(sql::isolation level) const;
 
  private:
@@ -56,10 +56,10 @@ class session {
   server_facts server_;
   std::int64_t number_ = 0;
   std::string home_;
-  std::string set_up_;  // a statement that makes the settings as they were when it was opened
-  std::optional<bool> is_reset_enough_;  // for that; none: not known yet
+  std::string set_up_;  // statement that restores the initial settings
+  std::optional<bool> is_reset_enough_;  // whether a reset alone restores them; nullopt if unknown
   std::string still_detaches_;
-  std::string isolation_variable_;  // which servers name in two ways
+  std::string isolation_variable_;  // the name differs between servers
 };
 
 }  // namespace vow::mysql

@@ -31,12 +31,12 @@ xa_branch::xa_branch(server& from, server::lease on, const preparation& as)
       handle_(this->on().connection().begin_work()) {}
 
 void* xa_branch::handle() {
-  if (state_ != state::working) throw not_now("no statement can be run in it");
+  if (state_ != state::working) throw not_now("cannot run statements");
   return handle_;
 }
 
 bool xa_branch::ask(const row_request& about) {
-  if (state_ != state::working) throw not_now("no row can be locked in it");
+  if (state_ != state::working) throw not_now("cannot lock rows");
   return answer_row(on(), from_.how().version_column, about);
 }
 
@@ -46,13 +46,13 @@ void xa_branch::keep_session() {
   give_back(std::move(on));
 }
 
-// Only if the server can tell.
+// Returns false if the server cannot confirm that the branch is read-only.
 bool xa_branch::has_only_read() {
   return from_.how().find_read_only && has_changed_anything(on(), is_.name()) == false;
 }
 
-// MySQL lets go of all that a branch has locked if it is prepared without having changed anything, and it cannot be asked
-// whether that is so. So each branch changes something: a row comes and goes.
+// MySQL releases all locks of a branch that is prepared without changes, and offers no reliable way to detect
+// that case. Every branch therefore inserts and deletes a row.
 void xa_branch::keep_locks() {
   const std::string table = table_in(on().home());
   for (const std::string& each :
@@ -62,12 +62,12 @@ void xa_branch::keep_locks() {
     const auto problem = on().try_run(each);
     if (!problem) continue;
     (void)on().try_run("XA END " + name_);
-    throw give_up(*problem, "the end");
+    throw give_up(*problem, "the marker write");
   }
 }
 
 ballot xa_branch::prepare() {
-  if (state_ != state::working) throw not_now("it cannot be prepared");
+  if (state_ != state::working) throw not_now("cannot prepare");
   const bool has_changed = on().connection().has_just_changed_rows();
   if (!has_changed && has_only_read()) {
     if (const auto problem = on().try_run("XA END " + name_)) throw give_up(*problem, "XA END");
@@ -88,7 +88,7 @@ ballot xa_branch::prepare() {
 }
 
 void xa_branch::commit_alone(const preparation& recorded_as) {
-  if (state_ != state::working) throw not_now("it cannot be committed");
+  if (state_ != state::working) throw not_now("cannot commit");
   if (!on().connection().has_just_changed_rows() && has_only_read()) return rollback();
   std::optional<sql::problem> problem;
   const auto run = [&](const std::string& sql) {
@@ -106,7 +106,7 @@ void xa_branch::commit_alone(const preparation& recorded_as) {
     }
     run("XA END " + name_);
   } catch (const sql::failure& why) {
-    throw give_up(why.about(), "the end");
+    throw give_up(why.about(), "the one-phase commit");
   }
   if (const auto doubt = on().try_run("XA COMMIT " + name_ + " ONE PHASE"))
     return settle_alone(recorded_as, *doubt);
@@ -116,13 +116,13 @@ void xa_branch::commit_alone(const preparation& recorded_as) {
 
 void xa_branch::commit() {
   if (state_ == state::over && ended_by_ == ending::commit) return;
-  if (state_ != state::prepared && state_ != state::detached) throw not_now("it cannot be committed");
+  if (state_ != state::prepared && state_ != state::detached) throw not_now("cannot commit");
   end(ending::commit);
 }
 
 void xa_branch::rollback() {
   if (state_ == state::over && ended_by_ == ending::rollback) return;
-  if (state_ == state::over) throw not_now("it cannot be rolled back");
+  if (state_ == state::over) throw not_now("cannot roll back");
   if (state_ == state::working) {
     (void)on().try_run("XA END " + name_);
     roll_back_here();
@@ -137,10 +137,10 @@ bool xa_branch::is_transient(const std::exception& why) const {
   return state_ == state::working && is_passing(on().connection().problem_of(why));
 }
 
-// Any session can end what belongs to none. False: it must be found out what has become of the branch.
+// Finishes a detached branch on any pooled session. Returns false if its state remains unknown.
 bool xa_branch::has_ended_anywhere(ending how) {
   try {
-    // Those that are in use may wait for this branch.
+    // Do not wait for a session: those in use may be blocked on this branch.
     server::lease on = from_.take_free();
     const auto problem = on->try_run(verb(how) + " " + name_);
     if (!problem || !is_lost(*problem)) give_back(std::move(on));
@@ -167,8 +167,7 @@ void xa_branch::end(ending how) {
   be_over(how);
 }
 
-// No error of the COMMIT proves that the server has not committed and will not. So the row in vow_branch
-// decides. It is read after the session is closed.
+// Any error from COMMIT leaves the outcome unknown, so close the session and consult vow_branch.
 void xa_branch::settle_alone(const preparation& recorded_as, const sql::problem& said) {
   const error why = failure(said, "XA COMMIT of " + is_.name(), is_.xid);
   lease_.reset();
@@ -189,7 +188,7 @@ void xa_branch::roll_back_here() {
 
 error xa_branch::give_up(const sql::problem& said, const std::string& doing) {
   error why = failure(said, doing + " of " + is_.name(), is_.xid);
-  // The server has already rolled the work back, mostly for a deadlock, and waits for XA ROLLBACK.
+  // The server has already rolled back the work, usually after a deadlock, and expects XA ROLLBACK.
   const bool is_rolled_back = said.words.find("ROLLBACK ONLY") != std::string::npos;
   if (is_rolled_back) {
     sql::problem as_such = said;
@@ -216,7 +215,7 @@ ballot xa_branch::find_out_whether_prepared(const sql::problem& said) {
       }
       be_over(ending::rollback);
     }
-  } catch (const error&) {  // the branch stays doubtful
+  } catch (const error&) {  // the branch stays in doubt
   }
   if (state_ == state::over) throw why;
   throw failures::preparing_in_doubt(is_, sdk::without_retry_advice(why));
@@ -228,7 +227,7 @@ void xa_branch::be_over(ending how) {
 }
 
 error xa_branch::not_now(const std::string& what) const {
-  static constexpr const char* said[] = {"at work", "prepared", "prepared", "in doubt", "over"};
+  static constexpr const char* said[] = {"active", "prepared", "prepared", "in doubt", "finished"};
   return failures::not_now(is_, said[static_cast<int>(state_)], what);
 }
 

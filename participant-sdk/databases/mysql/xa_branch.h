@@ -1,31 +1,29 @@
-// A branch as an XA transaction of MariaDB or MySQL.
+// A branch implemented as an XA transaction of MariaDB or MySQL.
 //
-//            prepare(): XA END, XA PREPARE              commit(), rollback(), there
-//   working ──────────────────────────────▶ prepared ───────────────────────────────────────────▶ over
-//    │  │  its connection is lost in it, and   │ the connection is lost, or the server detaches      ▲
-//    │  │  another one sees it listed          ▼                                                     │
-//    │  └─────────────────────────────────▶ detached ── commit(), rollback(), by name ───────────────┤
-//    │  │  likewise, and nobody could look                                                           │
-//    │  └─────────────────────────────────▶ doubtful ── rollback(), by name ─────────────────────────┤
-//    └── rollback(), or prepare() found nothing to prepare, or could not ─────────────────────────────┘
+//            prepare(): XA END, XA PREPARE              commit(), rollback(), same session
+//    active ──────────────────────────────▶ prepared ───────────────────────────────────────▶ finished
+//     │  │  connection lost in XA PREPARE,     │ connection lost, or the server detaches          ▲
+//     │  │  and XA RECOVER lists the branch    ▼                                                  │
+//     │  ├────────────────────────────────▶ detached ── commit(), rollback(), by name ────────────┤
+//     │  │  connection lost, state unknown                                                        │
+//     │  └────────────────────────────────▶ in_doubt ── rollback(), by name ──────────────────────┤
+//     └── rollback(), or prepare() failed or found the branch read-only ──────────────────────────┘
 //
-//   working    the connection is the user's; the session has the lock of the branch (names.h)
-//   prepared   the connection is nobody's: the server refuses all statements on it but those that end the
-//              branch, and refuses to end it anywhere else. It is neither in the pool nor closed
-//   detached   no connection; any can end it, once the server has let go of the old one
-//   doubtful   no connection; not known whether it is prepared. It has not voted, so nobody can commit it
+//    active     The application uses the connection. The session holds the branch's lock (names.h).
+//    prepared   The connection is pinned. The server accepts only XA COMMIT and XA ROLLBACK on it, and
+//               rejects them on other connections.
+//    detached   No connection is held. Any session can finish the branch once the old one is gone.
+//    in_doubt   No connection is held. The branch may be prepared, but has not voted and cannot commit.
 //
-// If the connection is lost during XA PREPARE, it is not known whether the branch is prepared. The session
-// may even still be preparing it, so that XA RECOVER does not list it yet. Whoever gets the session's lock
-// knows that the session has ended, and that the answer of XA RECOVER is final. If the branch is listed then,
-// it is prepared and votes so. If not, the server has rolled it back.
+// If the connection is lost during XA PREPARE, the session may still be preparing, so XA RECOVER may not list
+// the branch yet. Acquiring the branch's lock proves that the session has ended and that XA RECOVER is final.
+// If the branch is then listed, it votes `prepared`; otherwise the server has rolled it back.
 //
-// A branch that locked rows but wrote none votes `prepared`, to keep its locks until the decision. But no server keeps
-// locks on unchanged rows when it crashes, nor MariaDB when the session ends. If that happens before the decision,
-// these locks are gone. commit() still succeeds, since there is nothing to commit.
+// A branch that locked rows but wrote none votes `prepared` to keep its locks until the decision. However,
+// locks on unchanged rows do not survive a server crash or, on MariaDB, the end of the session. commit()
+// still succeeds in that case, since there is nothing to commit.
 //
-// Tables of engines other than InnoDB take no part in any of this: what is written to them stays. check.h
-// reports such tables.
+// Writes to tables of engines other than InnoDB are never rolled back. check.h reports such tables.
 #pragma once
 
 #include <cstdint>
@@ -40,30 +38,29 @@
 
 namespace vow::mysql {
 
-// Whether the session's open transaction has written or locked anything in InnoDB; nullopt if the server does
-// not tell. Servers answer from a copy of their list of transactions, which may be a tenth of a second old,
-// or older while others read it. A fresh copy contains this very statement, which is recognized by `nonce`:
-// so a nonce must not be used twice.
+// Returns whether the session's transaction has written or locked anything in InnoDB, or nullopt if that is
+// unknown. The server responds from a cache that may be 100 ms old, or older while others read it. A fresh
+// result is recognized because it contains this statement with its `nonce`, so a nonce must never be reused.
 [[nodiscard]] std::optional<bool> has_changed_anything(session& on, const std::string& nonce);
 
 class xa_branch final : public branch {
  public:
-  // The session of `on` has the lock of the branch, and has begun it.
+  // `conn` must hold the branch's lock and have run XA START.
   xa_branch(server& from, server::lease on, const preparation& as);
 
-  // Until the branch is prepared. The server refuses BEGIN, COMMIT, ROLLBACK and changes of tables in it.
+  // Valid until prepare(). The server rejects BEGIN, COMMIT, ROLLBACK and DDL in the branch.
   [[nodiscard]] void* handle() override;
   [[nodiscard]] std::int64_t session_number() const override { return lease_ ? (*lease_)->number() : 0; }
   [[nodiscard]] bool ask(const row_request& about) override;
   [[nodiscard]] ballot prepare() override;
-  // It can commit in one phase if the table vow_branch exists: a row in it tells the outcome afterwards.
+  // One-phase commit requires vow_branch, whose row records the outcome.
   [[nodiscard]] bool can_commit_alone() const override { return from_.records()->is_there(); }
   void commit_alone(const preparation& recorded_as) override;
   void commit() override;
   void rollback() override;
   [[nodiscard]] bool is_transient(const std::exception& why) const override;
 
-  // Of a branch that is at work.
+  // Returns the session. Valid only while the branch is active or prepared.
   [[nodiscard]] session& on() const { return **lease_; }
 
  private:
@@ -74,9 +71,9 @@ class xa_branch final : public branch {
   [[nodiscard]] bool has_ended_anywhere(ending how);
   void end(ending how);
   void settle_alone(const preparation& recorded_as, const sql::problem& said);
-  // For a branch that is not prepared. If the server does not confirm it, closing the session rolls it back.
+  // Rolls back an unprepared branch. Closes the session if the server does not confirm it.
   void roll_back_here();
-  // Rolls back what is left of the branch, and returns the error to throw.
+  // Rolls back the branch and returns the error to throw.
   [[nodiscard]] error give_up(const sql::problem& said, const std::string& doing);
   [[nodiscard]] ballot find_out_whether_prepared(const sql::problem& said);
   void be_over(ending how);
@@ -84,7 +81,7 @@ class xa_branch final : public branch {
   [[nodiscard]] error not_now(const std::string& what) const;
 
   server& from_;
-  std::optional<server::lease> lease_;  // working, prepared
+  std::optional<server::lease> lease_;  // set while active or prepared
   const preparation is_;
   const std::string name_;
   const server_facts server_;

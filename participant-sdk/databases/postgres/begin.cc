@@ -12,13 +12,13 @@
 namespace vow::postgres {
 namespace {
 
-// The names of all preparations of a branch begin with this, and differ in what follows.
+// Returns the name prefix shared by all preparations of a branch.
 std::string prefix_of(const preparation& as) { return "vow." + as.xid + '.' + as.branch + '.'; }
 
-// Two branches that collide are at worst told to come back later.
+// A hash collision between two branches only causes a retryable error.
 std::int64_t lock_named(const std::string& name) { return static_cast<std::int64_t>(sql::hash_of(name)); }
 
-// A condition on pg_locks.
+// Returns an SQL condition on pg_locks that matches the named lock.
 std::string is_lock(const std::string& name) {
   return fmt::format("(objsubid = 1 and classid::bigint << 32 | objid::bigint = {})", lock_named(name));
 }
@@ -27,7 +27,7 @@ std::string begin_sql(isolation level, std::chrono::milliseconds lock_timeout) {
   static constexpr const char* levels[] = {"", " isolation level read committed",
                                            " isolation level repeatable read",
                                            " isolation level serializable"};
-  // 0 would be no bound at all.
+  // A lock_timeout of 0 would disable the timeout.
   return fmt::format("begin{}; set local lock_timeout = {}; ", levels[static_cast<int>(level)],
                      std::max<std::int64_t>(1, lock_timeout.count()));
 }
@@ -66,7 +66,7 @@ void begin_on(server& in, sql::pool<session>::lease& on, const preparation& as,
       if (!on.is_reused() || !is_lost(said))
         throw failures::not_begun.retryable_if(is_passing(said))(as, said.words);
     }
-    in.replace_dead(on);  // it had died while it was idle, and nothing was done on it
+    in.replace_dead(on);  // the connection died while idle, so nothing ran on it
   }
 }
 
@@ -76,7 +76,7 @@ void roll_back(sql::pool<session>::lease& on) noexcept {
     on->renew();
     on.give_back();
   } catch (const std::exception&) {
-    // The session is closed instead, and the work is rolled back with it.
+    // Closing the session rolls back the work instead.
   }
 }
 

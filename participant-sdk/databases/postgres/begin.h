@@ -1,14 +1,15 @@
-// Begins a transaction in one round trip, which also tells whether the same branch exists already.
+// Begins a transaction and detects a duplicate of the branch in one round trip.
 //
-// A request that comes twice must neither do its work twice nor wait for its own locks. The session that works on a
-// branch which may be repeated holds an advisory lock named after the branch, and the prepared transaction inherits
-// that lock. So a request first tries to get the lock, and then looks for a prepared name. If it gets the lock,
-// nobody else is at work. If not, it finds the prepared name, or another request is still at work. The name is looked
-// for in both cases, since not every preparation had the lock. What the initiator does itself cannot come twice, and
-// needs none.
+// A duplicate request must neither repeat the work nor block on the original's locks. A session that runs a
+// retryable branch holds an advisory lock named after the branch, and the prepared transaction inherits that
+// lock. A request first tries the lock and then looks for a prepared transaction. If it gets the lock, no
+// other request is running. Otherwise the branch is either prepared or still running elsewhere. The lookup is
+// done in both cases, because not every preparation takes the lock: the initiator's own branches cannot be
+// duplicated.
 //
-// A second lock is named after the request. If the server crashes in PREPARE, a repetition may get the same transaction number,
-// and so the same name (nonce.h). This lock tells whose preparation that is.
+// A second lock is named after the request. If the server crashes during PREPARE, a retry may get the same
+// transaction ID and thus the same name (nonce.h). This lock shows which request owns the prepared
+// transaction.
 #pragma once
 
 #include <chrono>
@@ -23,18 +24,19 @@ namespace vow::postgres {
 
 class server;
 
-// `on` is then inside its transaction. Throws if the branch may be repeated and is there already, or is being worked on.
+// Begins the transaction on `conn`. If `may_be_repeated` is set, throws on a duplicate.
 void begin_on(server& in, sql::pool<session>::lease& on, const preparation& as,
               std::chrono::milliseconds lock_timeout, bool may_be_repeated);
 
-// Ends the transaction, and gives the session back as new.
+// Rolls back the transaction, resets the session and returns it to the pool.
 void roll_back(sql::pool<session>::lease& on) noexcept;
 
-// The name of a setting that is gone if the work has ended its transaction by itself.
+// Name of a transaction-local setting. It disappears if the application ends the transaction itself.
 inline constexpr const char* mark = "vow.branch";
 
-// SQL conditions, for a branch that was begun `as`. The first is about a row of pg_locks: it is neither of these locks.
+// Returns an SQL condition on a row of pg_locks that holds for all locks except the two above.
 [[nodiscard]] std::string is_other_lock(const preparation& as);
+// Returns an SQL condition that holds while the request's lock is held.
 [[nodiscard]] std::string request_has_its_lock(const preparation& as);
 
 }  // namespace vow::postgres

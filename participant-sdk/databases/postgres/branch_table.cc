@@ -12,7 +12,7 @@
 namespace vow::postgres {
 namespace {
 
-// Fixed for ever.
+// Must never change: all SDK versions share this lock.
 constexpr std::int64_t making_lock = 0x766f772e'6d616b65;  // "vow.make"
 
 error not_done(const preparation& as, const sql::problem& why) {
@@ -33,20 +33,20 @@ void commit(session& on, const preparation& as) {
 
 }  // namespace
 
-// It looks first, since a role that may use the table is not always allowed to create it. The lock is needed
-// because two sessions that create it at once can fail in spite of `if not exists`.
+// Checks for the table first, because a role with access to it may lack the CREATE privilege. The lock is
+// needed because concurrent CREATE TABLE statements can fail despite IF NOT EXISTS.
 void make_table(session& on, std::string_view name, std::string_view statement) {
   if (!sql::is_true(on.run(fmt::format("select to_regclass('{}') is not null", name)).rows.at(0)[0]))
     on.run(fmt::format("select pg_advisory_xact_lock({}); {}", making_lock, statement));
 }
 
 void record_book::make() {
-  in_.reading("making the table vow_branch", [](session& on) { make_table(on, "vow_branch", table_sql); });
+  in_.reading("creating the table vow_branch", [](session& on) { make_table(on, "vow_branch", table_sql); });
   look_for_table();
 }
 
 void record_book::look_for_table() {
-  const sql::answer found = in_.read("looking for the table vow_branch", R"(
+  const sql::answer found = in_.read("looking up the table vow_branch", R"(
       select quote_ident(nspname) || '.vow_branch' from pg_catalog.pg_class t
         join pg_catalog.pg_namespace n on n.oid = relnamespace
        where t.oid = to_regclass('vow_branch') and has_table_privilege(t.oid, 'select')
@@ -66,7 +66,7 @@ void record_book::transact(const preparation& as, const transaction& work) {
   begin_on(in_, on, as, in_.how().lock_timeout, false);
   bool is_committed = false;
   const sdk::AtExit end([&] { is_committed ? on.give_back() : roll_back(on); });
-  // The work may have changed the role.
+  // The application may have changed the role.
   const auto run = [&](const std::string& sql) { return on->run_as_login(sql); };
   const auto ask = [&](const row_request& about) {
     try {
@@ -86,7 +86,7 @@ void record_book::transact(const preparation& as, const transaction& work) {
   } catch (const error&) {
     throw;
   } catch (const std::exception& why) {
-    // A transient error is reported as retryable. Any other exception is the program's own.
+    // Report transient database errors as retryable; rethrow the application's other exceptions.
     const sql::problem said = on->problem_of(why);
     const bool is_ours = dynamic_cast<const sql::failure*>(&why) != nullptr;
     if (is_ours || is_lost(said) || is_passing(said)) throw not_done(as, said);

@@ -1,4 +1,4 @@
-// The table vow_branch in PostgreSQL, and local transactions that write it together with a program's work.
+// The vow_branch table in PostgreSQL, and local transactions that update it with the application's work.
 #pragma once
 
 #include <mutex>
@@ -17,7 +17,7 @@ extern const sql::dialect dialect;
 // Runs `statement` unless the table exists.
 void make_table(session& on, std::string_view name, std::string_view statement);
 
-// Thread-safe. The table is where the session's search_path leads first.
+// Thread-safe. The table is located through the session's search_path.
 class record_book final : public sql::book {
  public:
   record_book(server& in, std::chrono::milliseconds retention) : book(dialect, retention), in_(in) {}
@@ -27,7 +27,8 @@ class record_book final : public sql::book {
   [[nodiscard]] bool is_there() const override { return !table().empty(); }
   void transact(const preparation& as, const transaction& work) override;
 
-  // With its schema, since the work may change the search_path. Empty: it is not there, or may not be used.
+  // Returns the schema-qualified name, since the application may change search_path. Returns an empty string
+  // if the table is missing or inaccessible.
   [[nodiscard]] std::string table() const;
 
   static constexpr std::string_view table_sql =
@@ -41,7 +42,7 @@ class record_book final : public sql::book {
 
   server& in_;
   mutable std::mutex mutex_;
-  std::string table_;  // guarded by it
+  std::string table_;  // guarded by mutex_
 };
 
 }  // namespace vow::postgres

@@ -30,7 +30,7 @@ struct server_facts {
   std::string impatience;
 };
 
-// Settings that a role may not be allowed to read are null for it.
+// Settings that the role may not read are returned as NULL.
 server_facts facts_of(sql::connection& on) {
   const auto row = on.run(R"(
     select current_setting('server_version_num'), current_setting('max_prepared_transactions'),
@@ -70,73 +70,73 @@ void check_preparing(const server_facts& facts, std::vector<finding>& into) {
   const std::int64_t connections = facts.connections_max;
   if (facts.prepared_max == 0) {
     into.push_back({severity::blocks, "VOW-5114",
-                    "max_prepared_transactions is 0: the server prepares nothing",
+                    "max_prepared_transactions is 0: prepared transactions are disabled",
                     to_set("max_prepared_transactions", connections)});
   } else if (facts.prepared_max < connections) {
     into.push_back({severity::warns, "VOW-5114",
                     "max_prepared_transactions is " + std::to_string(facts.prepared_max) +
                         ", less than max_connections (" + std::to_string(connections) +
-                        "): when all are used, transactions are rolled back",
+                        "): transactions roll back when the limit is reached",
                     to_set("max_prepared_transactions", connections)});
   }
   if (!facts.may_look)
     into.push_back({severity::blocks, "VOW-5115",
-                    "this role may not read pg_prepared_xacts: what a crash leaves behind is not found",
-                    "run: grant select on pg_catalog.pg_prepared_xacts to the role that connects"});
+                    "this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash",
+                    "run: grant select on pg_catalog.pg_prepared_xacts to the connecting role"});
 }
 
 void check_memory(const server_facts& facts, const options& allowed, std::vector<finding>& into) {
   const auto weight = allowed.allow_forgetful_server ? severity::warns : severity::blocks;
   if (facts.fsync == "off")
-    into.push_back({weight, "VOW-5116", "fsync is off: a power failure takes back what was promised",
+    into.push_back({weight, "VOW-5116", "fsync is off: a power failure can lose prepared transactions",
                     "run: alter system set fsync = on; select pg_reload_conf(); or, for tests, allow it with "
-                    "options::allow_forgetful_server"});
+                    "options::allow_non_durable"});
   if (facts.full_page_writes == "off")
     into.push_back(
         {weight, "VOW-5117",
-         "full_page_writes is off: a power failure can tear pages, and what was promised with them",
+         "full_page_writes is off: a power failure can cause torn pages and lose prepared transactions",
          "run: alter system set full_page_writes = on; select pg_reload_conf(); or, for tests, allow it "
-         "with options::allow_forgetful_server"});
+         "with options::allow_non_durable"});
   if (facts.commits != "on" && facts.commits != "remote_apply")
     into.push_back(
         {severity::tells, "VOW-5118",
          "synchronous_commit is " + facts.commits + " for other sessions; branches set it on for themselves",
-         "nothing needs to be done"});
+         "no action is needed"});
   if (facts.replicas > 0 && facts.stands_alone)
     into.push_back({severity::tells, "VOW-5126",
-                    "its replicas follow asynchronously: a failover to one can lose what was promised",
-                    "name those that may take over in synchronous_standby_names, or accept the risk"});
+                    "replication is asynchronous: a failover can lose prepared transactions",
+                    "list the failover candidates in synchronous_standby_names, or accept the risk"});
 }
 
 void check_server(const server_facts& facts, const options& with, std::vector<finding>& into) {
   if (facts.version < version_min)
     into.push_back({severity::blocks, "VOW-5119",
                     "the server's version is " + std::to_string(facts.version / 10'000) +
-                        ", and 12 is the oldest known to do",
+                        ", but 12 or later is required",
                     "upgrade the server"});
   if (facts.is_standby)
-    into.push_back({severity::blocks, "VOW-5120", "the server is a standby: nothing can be written",
+    into.push_back({severity::blocks, "VOW-5120", "the server is a standby and does not accept writes",
                     "connect to the primary: add target_session_attrs=read-write to the connection string"});
   else if (facts.is_read_only)
     into.push_back({severity::blocks, "VOW-5120",
-                    "default_transaction_read_only is on: branches could not write",
+                    "default_transaction_read_only is on: branches cannot write",
                     "set default_transaction_read_only = off for this role and database"});
   const std::int64_t room = facts.connections_max - facts.reserved;
   const auto wanted = static_cast<std::int64_t>(with.connections_max);
   if (room < wanted)
     into.push_back({severity::warns, "VOW-5124",
-                    "the server takes " + std::to_string(room) + " connections, and one process may use " +
+                    "the server allows " + std::to_string(room) + " connections, and one process may use " +
                         std::to_string(wanted),
-                    to_set("max_connections", 2 * wanted) + "; or lower options::connections_max"});
+                    to_set("max_connections", 2 * wanted) + "; or lower options::max_connections"});
   if (!facts.impatience.empty())
-    into.push_back({severity::tells, "VOW-5123", "the server ends sessions that rest: " + facts.impatience,
-                    "let no branch rest for longer than that; one that is prepared is not touched by it"});
+    into.push_back({severity::tells, "VOW-5123", "the server terminates idle sessions: " + facts.impatience,
+                    "keep branches within these timeouts; prepared branches are not affected"});
 }
 
-// Only the role that prepared a transaction, or a superuser, may end it.
+// Only the role that prepared a transaction, or a superuser, may finish it.
 void check_owners(sql::connection& on, std::vector<finding>& into) {
   const auto may_look = on.run("select has_table_privilege('pg_catalog.pg_prepared_xacts', 'select')");
-  if (!sql::is_true(may_look.rows.at(0)[0])) return;  // which is a finding of its own
+  if (!sql::is_true(may_look.rows.at(0)[0])) return;  // reported by check_prepared_transactions()
   const auto others = on.run(R"(
       select count(*), min(owner) from pg_catalog.pg_prepared_xacts
        where database = current_database() and left(gid, 4) = 'vow.' and owner <> current_user
@@ -146,8 +146,8 @@ void check_owners(sql::connection& on, std::vector<finding>& into) {
   const std::string owner = sql::text(others[1]);
   into.push_back(
       {severity::warns, "VOW-5112",
-       "branches that " + owner + " has prepared cannot be ended by the role that connects",
-       "let all processes of this resource connect as the same role: " + owner + ", or a superuser"});
+       "the connecting role cannot commit or roll back branches prepared by " + owner,
+       "connect all processes of this resource as the same role: " + owner + ", or a superuser"});
 }
 
 void check_records(sql::connection& on, std::vector<finding>& into) {
@@ -174,19 +174,19 @@ void check_records(sql::connection& on, std::vector<finding>& into) {
 
 void check_pooler(sql::connection& on, std::int64_t backend, const options& allowed, sql::connection* beside,
                   std::vector<finding>& into) {
-  // number() was received when the connection was made; behind a pooler it is not the server's number.
+  // session_id() comes from the handshake; behind a pooler it differs from the backend's PID.
   const bool is_pooled = on.number() != backend;
   const bool is_shared =
       beside != nullptr && sql::number(beside->run("select pg_backend_pid()").rows.at(0)[0]) == backend;
   if (is_shared)
     into.push_back({allowed.allow_transaction_pooler ? severity::warns : severity::blocks, "VOW-5121",
-                    "a connection pooler gives one server session to several connections: settings and "
+                    "a connection pooler shares one server session among several connections: settings and "
                     "locks of a session cannot be relied on",
-                    "let the pooler pool sessions (PgBouncer: pool_mode = session), or connect to the "
-                    "server itself"});
+                    "use session pooling (PgBouncer: pool_mode = session), or connect directly to the "
+                    "server"});
   else if (is_pooled)
-    into.push_back({severity::warns, "VOW-5121", "there is a connection pooler before the server",
-                    "see that it pools sessions, not transactions (PgBouncer: pool_mode = session)"});
+    into.push_back({severity::warns, "VOW-5121", "a connection pooler is in front of the server",
+                    "make sure that it pools sessions, not transactions (PgBouncer: pool_mode = session)"});
 }
 
 }  // namespace
@@ -240,7 +240,7 @@ std::vector<finding> examine(const sql::connect_function& connect, const options
     sdk::check_versions(on->run(sql::with(tables, dialect.literal(how.version_column))), how.version_column,
                         found);
   } catch (const std::exception& why) {
-    throw failures::not_readable("examining it", trimmed(why.what()));
+    throw failures::not_readable("checking the configuration", trimmed(why.what()));
   }
   return found;
 }

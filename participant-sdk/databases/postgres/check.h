@@ -1,5 +1,5 @@
-// Checks whether a PostgreSQL database can keep branches prepared, and says how to correct it if not. Used by
-// resources when they start, and by `vow doctor`. It only reads.
+// Read-only checks that a PostgreSQL database is configured for durable prepared transactions. Used by `vow
+// doctor` and when a resource starts.
 #pragma once
 
 #include <vector>
@@ -10,16 +10,16 @@
 
 namespace vow::postgres {
 
-// Checks how the server is set up. `beside` is a second connection that was made the same way. It reveals a
-// pooler that gives the statements of one session to several sessions of the server.
+// Checks the server's configuration. `second` is another connection from the same source, used to detect a
+// pooler in transaction mode.
 [[nodiscard]] std::vector<finding> check(sql::connection& on, const options& allowed = {},
                                          sql::connection* beside = nullptr);
-// Opens the connections for it, and closes them.
+// Like the overload above, but opens and releases its own connections.
 [[nodiscard]] std::vector<finding> check(const sql::connect_function& connect, const options& allowed = {});
-// As check(), and also examines what Vow has in the database.
+// Runs check(), and also checks the owners of prepared branches, vow_branch and the version columns.
 [[nodiscard]] std::vector<finding> examine(const sql::connect_function& connect, const options& how = {});
 
-// Throws if a finding means that votes cannot be relied on.
+// Throws if any finding is an error.
 void refuse_if_unfit(const std::vector<finding>& found);
 
 }  // namespace vow::postgres

@@ -1,4 +1,4 @@
-// What the adapter throws, and in which words. `vow explain` explains the codes.
+// Errors of the PostgreSQL adapter. See `vow explain`.
 #pragma once
 
 #include "participant-sdk/support/errors.h"
@@ -7,66 +7,63 @@ namespace vow::postgres::failures {
 
 using sdk::ErrorText, sdk::is_unknown, sdk::may_retry;
 
-// --- the database cannot be used as it is set up
+// Configuration errors.
 
 inline constexpr ErrorText<misuse, 2> unfit{
-    "VOW-5110", "the PostgreSQL database cannot keep a vow as it is set up: {}", "{}"};
+    "VOW-5110", "the PostgreSQL database is misconfigured: {}", "{}"};
 inline constexpr ErrorText<misuse> preparing_is_off{
     "VOW-5111",
-    "preparing {name} failed: the server has max_prepared_transactions = 0, so it prepares nothing",
-    "set max_prepared_transactions in postgresql.conf, at least as large as max_connections, and restart the "
-    "server"};
+    "preparing {name} failed: prepared transactions are disabled (max_prepared_transactions = 0)",
+    "set max_prepared_transactions to at least max_connections in postgresql.conf and restart the server"};
 inline constexpr ErrorText<misuse, 2> not_permitted{
     "VOW-5112", "{} {name} is not permitted: {}",
-    "only the role that prepared a transaction, or a superuser, may end it: let all processes that share "
-    "this resource connect as the same role"};
+    "only the role that prepared a transaction, or a superuser, may finish it: connect all processes of "
+    "this resource as the same role"};
 inline constexpr ErrorText<misuse, 2> wrong_database{
-    "VOW-5113", "{} {name} is not possible here: {}",
+    "VOW-5113", "{} {name} failed in this database: {}",
     "connect this resource to the database where the branch was prepared; two databases must not share one "
     "resource name"};
 
-// --- work that could not be done now
+// Errors before the work begins, and errors of internal queries.
 
 inline constexpr ErrorText<error, 1> no_connection_free{
-    "VOW-5210", "no connection to PostgreSQL was free in time: all {} are at work",
-    "raise options::connections_max, or run fewer transactions at a time", may_retry};
+    "VOW-5210", "timed out waiting for a PostgreSQL connection: all {} are in use",
+    "raise options::max_connections, or run fewer concurrent transactions", may_retry};
 inline constexpr ErrorText<error, 1> not_connected{
     "VOW-5211", "connecting to PostgreSQL failed: {}",
-    "check that the server runs and that the connection string is right", may_retry};
+    "check that the server is running and the connection string is correct", may_retry};
 inline constexpr ErrorText<error> another_is_at_it{
-    "VOW-5212", "branch {branch} is being worked on by another request at this moment",
-    "repeat the request when the other one is done; it is then answered from what that one left", may_retry};
+    "VOW-5212", "branch {branch} is active in another request",
+    "retry after the other request completes", may_retry};
 inline constexpr ErrorText<error> there_already{
-    "VOW-5213", "branch {branch} is prepared already, as {name}",
-    "answer the request from what the first one left; the branch ends with its transaction"};
+    "VOW-5213", "branch {branch} is already prepared as {name}",
+    "reuse the existing preparation; the branch finishes with its transaction"};
 inline constexpr ErrorText<error, 1> not_begun{"VOW-5220",
                                                "beginning branch {branch} in PostgreSQL failed: {}",
-                                               "nothing was done yet; the cause is in the server's words"};
+                                               "no work has run; see the server's message"};
 inline constexpr ErrorText<error, 2> not_readable{
     "VOW-5224", "{} in PostgreSQL failed: {}",
-    "it is tried again by itself; the cause is in the server's words", may_retry};
+    "Vow retries automatically; see the server's message", may_retry};
 
-// --- of prepare(): nothing is left of the work, unless they say otherwise
+// Errors of prepare(). The work is rolled back unless the message says otherwise.
 
 inline constexpr ErrorText<misuse, 2> cannot_be_prepared{
     "VOW-5214", "preparing {name} failed, and its work is rolled back: {}", "{}"};
 inline constexpr ErrorText<error, 1> no_room_to_prepare{
     "VOW-5215",
-    "preparing {name} failed, and its work is rolled back: the server's room for prepared transactions is "
-    "used up ({})",
-    "raise max_prepared_transactions, at least to max_connections, and restart the server; look with `select "
-    "* from pg_prepared_xacts` for what was left behind",
+    "preparing {name} failed, and its work is rolled back: too many prepared transactions ({})",
+    "raise max_prepared_transactions to at least max_connections and restart the server; check "
+    "pg_prepared_xacts for orphaned transactions",
     may_retry};
 inline constexpr ErrorText<error, 1> not_prepared{"VOW-5216",
                                                   "preparing {name} failed, and its work is rolled back: {}",
-                                                  "the cause is in the server's words; what failed is one of "
-                                                  "the statements of this branch, or a deferred constraint"};
+                                                  "see the server's message; a statement of this branch or a "
+                                                  "deferred constraint failed"};
 inline constexpr ErrorText<misuse> ended_by_its_work{
     "VOW-5217",
-    "branch {branch} has no transaction any more: its work ran COMMIT, ROLLBACK or PREPARE TRANSACTION by "
-    "itself",
-    "take those statements out of the work; what it committed by itself stays committed, and must be looked "
-    "at"};
+    "branch {branch} has no open transaction: the application ran COMMIT, ROLLBACK or PREPARE TRANSACTION",
+    "remove those statements; review any changes that the application committed, because they are not "
+    "rolled back"};
 inline constexpr ErrorText<error, 1> connection_lost{
     "VOW-5218",
     "the connection to PostgreSQL was lost, or the statement cancelled, before {name} was prepared; its work "
@@ -75,32 +72,32 @@ inline constexpr ErrorText<error, 1> connection_lost{
 inline constexpr ErrorText<error, 1> preparing_in_doubt{
     "VOW-5219",
     "the connection to PostgreSQL was lost, or the statement cancelled, while {name} was being prepared, and "
-    "whether it is could not be found out in time: {}",
-    "it has not voted, so its transaction is rolled back; if it is prepared, or comes to be, recovery rolls "
-    "it back. Until then its locks may be held",
+    "the branch is still in doubt: {}",
+    "the branch has not voted, so its transaction rolls back; recovery rolls back the branch if it was "
+    "prepared, and its locks may be held until then",
     may_retry};
 
-// --- of phase two. Not retryable: the transaction has its outcome; running it again would do it twice
+// Errors of phase two. Not retryable: rerunning a decided transaction would repeat it.
 
 inline constexpr ErrorText<error, 2> not_ended{
-    "VOW-5221", "{} {name} failed, or its answer was lost: {}",
-    "nothing needs to be done: it is tried again until it is known to be done", is_unknown};
+    "VOW-5221", "{} {name} failed, or its response was lost: {}",
+    "no action is needed: Vow retries until it succeeds", is_unknown};
 inline constexpr ErrorText<error, 2> ended_otherwise{
-    "VOW-5222", "{} {name} is not possible: somebody else has {} it",
-    "find out who ended it by hand; this database now differs from the others of the transaction, and must "
-    "be mended",
+    "VOW-5222", "{} {name} failed: the branch was already {} outside Vow",
+    "this database is now inconsistent with the other participants; find out who finished the branch "
+    "manually, and repair the data",
     is_unknown};
 inline constexpr ErrorText<error, 1> end_unknown{
-    "VOW-5223", "the transaction of {name} is committed, but nothing of that name is prepared, and {}",
-    "after a failover or a restore a prepared branch may be lost: check whether its work is in the database, "
-    "then settle the branch with `vow tx resolve`",
+    "VOW-5223", "the transaction of {name} is committed, but the branch is not prepared, and {}",
+    "a failover or restore can lose a prepared branch: check whether its changes are in the database, "
+    "then resolve the branch with `vow tx resolve`",
     sdk::is_committed_already};
 
-// --- of local transactions that are recorded
+// Errors of local transactions on vow_branch.
 
 inline constexpr ErrorText<error, 1> not_done{
-    "VOW-5225", "the local transaction of branch {branch} in PostgreSQL was not done: {}",
-    "the cause is in the server's message"};
+    "VOW-5225", "the local transaction of branch {branch} in PostgreSQL failed: {}",
+    "see the server's message"};
 inline constexpr auto local_commit_in_doubt = sdk::local_commit_in_doubt.with_code("VOW-5226");
 inline constexpr auto too_late = sdk::too_late_for_database.with_code("VOW-5227");
 inline constexpr auto alone_in_doubt = sdk::alone_in_doubt.with_code("VOW-5228");

@@ -1,11 +1,12 @@
-// The nonce of a prepared branch says where it was prepared, and as which transaction of the server:
+// The nonce of a prepared branch encodes the database and the server transaction that prepared it:
 //
-//   8 bits    the tag of the database (identity::tag()), which changes at a failover
-//   32 bits   the low half of the transaction's number
+//    8 bits    the database's tag (identity::tag()), which changes on failover
+//    32 bits   the low half of the transaction ID
 //
-// A name that the server does not find may have been committed, rolled back by hand, or lost in a failover. The nonce lets
-// any process tell these apart, also one that began later, and nothing has to be written for that. A number is unique among
-// preparations that have reached the disk. After a crash, that of one which has not may be given out again: see begin.h.
+// A prepared transaction that the server cannot find may have been committed, rolled back manually, or lost
+// in a failover. The nonce lets any process distinguish these cases without extra writes. Transaction IDs are
+// unique among durable preparations, but the ID of one that never reached the disk may be reused after a
+// crash; see begin.h.
 #pragma once
 
 #include <cstdint>
@@ -27,8 +28,8 @@ namespace vow::postgres {
   return which.nonce >> 32 == at.tag();
 }
 
-// An SQL expression: 'committed', 'aborted', 'in progress', or NULL if the server does not know. Of all numbers with the same
-// low half, it takes the one that is nearest to those in use now.
+// Returns an SQL expression that yields 'committed', 'aborted', 'in progress', or NULL if the status is
+// unknown. It expands the low 32 bits to the transaction ID nearest to the current one.
 [[nodiscard]] inline std::string status_sql(const preparation& which) {
   return fmt::format(
       "(select case when number between 1 and next - 1 then txid_status(number) end from "

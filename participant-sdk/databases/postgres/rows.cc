@@ -1,4 +1,4 @@
-// PostgreSQL's dialect, what a transaction asks of a row, and who has the row if it is not to be had.
+// SQL dialect and row requests for PostgreSQL.
 #include <fmt/format.h>
 
 #include "participant-sdk/databases/postgres/server.h"
@@ -7,8 +7,8 @@
 namespace vow::postgres {
 namespace {
 
-// The server takes such a literal for whatever type its column has. No quote and no backslash stands in it as such,
-// whatever the client's encoding and the server's settings make of them.
+// Returns an untyped literal, which the server coerces to the column's type. Quotes and backslashes are
+// hex-escaped, so the literal is safe under any client encoding and server setting.
 std::string literal(const column_value& of) {
   std::string text = "E'";
   for (const char c : of.text()) {
@@ -21,7 +21,8 @@ std::string literal(const column_value& of) {
   return text + "'";
 }
 
-// A row says by its xmax which transaction has locked it, unless several share it.
+// Describes the transaction that locks the row, using the row's xmax. Returns an empty string if the holder
+// is unknown, as with shared locks.
 std::string holder_of(server& in, const row_request& about) {
   const std::string asked = fmt::format(
       R"(with by as (select xmax::text as number from {} limit 1)
@@ -39,7 +40,7 @@ std::string holder_of(server& in, const row_request& about) {
     on.give_back();
     return found.rows.empty() ? std::string() : sql::text(found.rows[0][0]);
   } catch (const std::exception&) {
-    return {};  // that the row is held is what the caller has to know
+    return {};  // best effort: the lock timeout is reported without the holder
   }
 }
 
@@ -63,7 +64,7 @@ bool server::ask(session& on, const row_request& about) {
   } catch (const sql::failure& why) {
     sql::problem said = why.about();
     const bool is_held =
-        said.sqlstate == "55P03" || said.sqlstate == "57014";  // for so long, or for any statement
+        said.sqlstate == "55P03" || said.sqlstate == "57014";  // lock_timeout or statement_timeout
     if (!is_held) throw;
     said.sqlstate = "55P03";
     if (const std::string by = holder_of(*this, about); !by.empty())
@@ -74,8 +75,8 @@ bool server::ask(session& on, const row_request& about) {
 
 std::string server::make_fence_table() {
   std::string name;
-  reading("making the table vow_fence", [&](session& on) {
-    // Fences run with the role of the work.
+  reading("creating the table vow_fence", [&](session& on) {
+    // Fence checks run under the application's role.
     const std::string role =
         sql::text(on.run(on.work_role() + "; select quote_ident(current_user)").rows.at(0)[0]);
     make_table(on, "vow_fence",

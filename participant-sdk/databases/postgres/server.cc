@@ -17,13 +17,13 @@
 namespace vow::postgres {
 namespace {
 
-// Fixed for ever: processes of all versions must choose the same.
+// Must never change: all SDK versions share this lock.
 constexpr std::int64_t recovery_lock = 0x766f772e'72656376;  // "vow.recv"
 
 std::string verb(bool commits) { return commits ? "commit prepared" : "rollback prepared"; }
 
-// The server has not found the name. Returns an error unless the branch has already ended as it should. A branch that was
-// lost in a failover counts as rolled back.
+// Handles a prepared transaction that the server did not find. Returns an error unless the branch already has
+// the requested outcome. A branch lost in a failover counts as rolled back.
 std::optional<error> problem_if_gone(session& on, bool commits, const preparation& which,
                                      const identity* home) {
   const auto status = on.run("select " + status_sql(which)).rows.at(0)[0];
@@ -33,8 +33,8 @@ std::optional<error> problem_if_gone(session& on, bool commits, const preparatio
     return failures::ended_otherwise(which, verb(commits), commits ? "rolled back" : "committed");
   if (!commits || (is_there && status == "committed")) return std::nullopt;
   return failures::end_unknown(
-      which, is_there ? "the server no longer knows how it has ended"
-                      : "it was not prepared on the server that answers now (" + at.text() + ")");
+      which, is_there ? "the server no longer knows its outcome"
+                      : "it was not prepared on the current server (" + at.text() + ")");
 }
 
 }  // namespace
@@ -56,7 +56,7 @@ server::server(sql::connect_function connect, options how)
 std::unique_ptr<session> server::open() const {
   try {
     auto made = std::make_unique<session>(connect_(), options_);
-    // Such a session would outlast the promotion, and give its branches a false timeline.
+    // A session on a standby would survive promotion and tag its branches with the wrong timeline.
     if (made->identity().timeline == 0) throw std::runtime_error("the server is a standby");
     return made;
   } catch (const std::exception& why) {
@@ -118,7 +118,7 @@ bool server::try_to_end(lease& on, bool commits, const preparation& which, const
     on.give_back();
     if (said.sqlstate == "42501") throw failures::not_permitted(which, verb(commits), said.words);
     if (said.sqlstate == "0A000") throw failures::wrong_database(which, verb(commits), said.words);
-    const bool is_being_ended = said.sqlstate == "55000";  // by another session, now
+    const bool is_being_ended = said.sqlstate == "55000";  // by a concurrent session
     if (!is_being_ended && !is_passing(said)) throw failures::not_ended(which, verb(commits), said.words);
     return false;
   }
@@ -142,9 +142,9 @@ sql::answer server::read(const std::string& doing, const std::string& query) {
   return found;
 }
 
-// All ages count up to the same moment: clock_timestamp() would be read anew for each row.
+// Uses statement_timestamp() because clock_timestamp() would differ for each row.
 std::vector<database::found> server::list_prepared() {
-  const sql::answer listed = read("listing what is prepared", R"(
+  const sql::answer listed = read("listing prepared transactions", R"(
       select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
         from pg_catalog.pg_prepared_xacts
        where database = current_database() and left(gid, 4) = 'vow.' order by prepared)");
@@ -165,14 +165,14 @@ bool server::alone(const std::function<void()>& task) {
       return false;
     }
   } catch (const sql::failure& why) {
-    throw failures::not_readable("becoming the only one that recovers", own->problem_of(why).words);
+    throw failures::not_readable("acquiring the recovery lock", own->problem_of(why).words);
   }
-  // Releases the lock explicitly: the server takes a while to notice that a session was closed.
+  // Release the lock explicitly: the server takes a while to notice a closed session.
   const sdk::AtExit release([&] {
     try {
       own->run(fmt::format("select pg_advisory_unlock({})", recovery_lock));
       own->hand_back();
-    } catch (const std::exception&) {  // it ends with the session
+    } catch (const std::exception&) {  // the lock ends with the session
     }
   });
   task();

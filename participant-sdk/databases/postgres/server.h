@@ -1,5 +1,5 @@
-// One PostgreSQL database as this process uses it: its sessions, and what is prepared there, by name. Nothing here
-// knows who prepared it.
+// Implementation of vow::database for PostgreSQL: the connection pool and the operations on prepared
+// branches, regardless of which process prepared them.
 #pragma once
 
 #include <chrono>
@@ -32,9 +32,10 @@ class server final : public database {
   [[nodiscard]] std::unique_ptr<branch> begin(const beginning& how) override;
   void commit_prepared(const preparation& which) override { end(true, which); }
   void rollback_prepared(const preparation& which) override { end(false, which); }
-  // The oldest first. Skips the names of other programs, and those of other databases, which we cannot end.
+  // Returns the oldest first. Skips transactions that are not Vow's, and those of other databases, which this
+  // connection cannot finish.
   [[nodiscard]] std::vector<found> list_prepared() override;
-  // The lock is on a separate connection, and ends with it.
+  // Holds the lock on a dedicated connection, so that it is released if the process dies.
   bool alone(const std::function<void()>& task) override;
   [[nodiscard]] record_book* records() override { return &records_; }
   [[nodiscard]] std::string make_fence_table() override;
@@ -43,33 +44,34 @@ class server final : public database {
   void interrupt(std::int64_t session) override;
   [[nodiscard]] std::vector<finding> examine() override;
 
-  // --- for what works on it
+  // The remaining methods are internal to the adapter.
 
   [[nodiscard]] const options& how() const { return options_; }
-  // Branches at work leave places for the steps of actions, and these for the ends of branches, whose locks either may
-  // wait for.
+  // Priority for pooled connections. Branches leave spare connections for action callbacks, and both leave
+  // some for phase two, which releases the locks that they may be waiting for.
   enum class purpose : std::uint8_t { end, step, work };
   [[nodiscard]] lease take(purpose of = purpose::end, const std::stop_token& stop = {});
   [[nodiscard]] lease take(time_point until) { return sessions_.take(until); }
-  // For what nobody needs: throws unless one is free now that work could have.
+  // Returns a connection for optional queries. Throws unless one is free at the lowest priority.
   [[nodiscard]] lease take_spare() {
     return sessions_.take(std::chrono::steady_clock::now(),
                           static_cast<std::size_t>(purpose::work) * sessions_.reserve());
   }
-  // Takes a new session in the place of one that was found dead. The other idle ones are closed too.
+  // Replaces a dead session with a new one, and closes all idle sessions.
   void replace_dead(lease& one);
   [[nodiscard]] std::size_t idle() const { return sessions_.idle(); }
   void drop_idle() { sessions_.drop_idle(); }
 
-  // If the answer is lost, tries again on other connections. If the name is not found, finds out why (nonce.h), and throws
-  // unless the branch has ended as it should. `home`: where it was prepared, if that is known exactly.
+  // Commits or rolls back a prepared branch, retrying on other connections if the response is lost. If the
+  // branch is not found, determines why (nonce.h) and throws unless it already has the requested outcome.
+  // `origin` is the database that prepared it, or null if that is unknown.
   void end(bool commits, const preparation& which, const identity* home = nullptr);
 
-  // What a transaction asks of a row (rows.cc). Throws sql::failure. If another transaction has held the row for too long,
-  // its words say which, as far as the server tells this role.
+  // Executes a row request; defined in rows.cc. Throws sql::failure. After a lock timeout, the message names
+  // the lock holder if this role can see it.
   [[nodiscard]] bool ask(session& on, const row_request& about);
 
-  // May run `read` more than once: an idle connection that turns out to be dead is replaced.
+  // Calls `read` with a pooled session. Calls it again if an idle connection turns out to be dead.
   void reading(const std::string& doing, const std::function<void(session& on)>& read);
   [[nodiscard]] sql::answer read(const std::string& doing, const std::string& query);
 
@@ -77,7 +79,7 @@ class server final : public database {
 
  private:
   [[nodiscard]] std::unique_ptr<session> open() const;
-  // False: it has to be tried again, because of `problem`.
+  // Returns false and sets `problem` if the attempt must be retried.
   [[nodiscard]] static bool try_to_end(lease& on, bool commits, const preparation& which,
                                        const identity* home, std::string& problem);
 

@@ -9,15 +9,16 @@
 namespace vow::postgres {
 namespace {
 
-// Every branch runs this query, so each session plans it once. Behind a transaction pooler that would fail.
+// Every branch runs this query, so each session prepares it once, unless it is borrowed or behind a
+// transaction pooler.
 constexpr const char* inspection =
     "select pg_catalog.current_setting('vow.branch', true), "
     "pg_catalog.current_setting('transaction_isolation') = 'serializable', "
     "pg_catalog.txid_current_if_assigned(), session_user::text || '/' || pg_catalog.current_setting('role'), "
     "pg_catalog.pg_advisory_unlock_all()";
 
-// Asks first for the role and the settings that the connect function has set. Then the session gets the role of its login
-// back: whoever prepares a transaction owns it, and all processes have to be the same owner.
+// Captures the role and settings left by the connect function, then reverts to the login role. The role that
+// prepares a transaction owns it, and all processes must use the same owner.
 constexpr const char* introduction = R"(
     select set_config('vow.user', quote_literal(session_user), false),
            set_config('vow.role', quote_literal(current_setting('role')), false),
@@ -63,14 +64,14 @@ session::session(std::unique_ptr<sql::connection> on, const options& how)
     to_role = set("");
   }
   std::string set_before = "reset all; " + sql::text(row[11]);
-  // Never less durable than `on`, whatever the settings of the server and of the user say later.
+  // Keep synchronous_commit at least `on`, regardless of later server or user settings.
   const std::string rest = (how.session_sql.empty() ? "" : how.session_sql + "; ") +
                            "set synchronous_commit = " + sql::text(row[6]);
   if (!how.session_sql.empty() || !to_role.empty()) {
     try {
       run(set_before + rest);
     } catch (const sql::failure&) {
-      // The login may not set all that the other role may.
+      // The login role may lack permission for settings that the other role made.
       set_before = "reset all; " + to_role + sql::text(row[11]) + own_role;
       run(set_before + rest);
     }
@@ -123,7 +124,7 @@ void session::hand_back() noexcept {
     if (!at_last_.empty()) run(at_last_);
     connection_->hand_back();
   } catch (const std::exception&) {
-    // It is closed instead.
+    // The connection is closed instead.
   }
 }
 

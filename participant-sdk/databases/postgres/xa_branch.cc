@@ -17,19 +17,19 @@ error not_prepared(const preparation& as, const sql::problem& why) {
   return failures::not_prepared.retryable_if(is_passing(why))(as, why.words);
 }
 
-// The server refuses to prepare a branch that has done certain things. All these reasons have the same
-// SQLSTATE, and the message may be in any language. So all reasons are named if none is recognized.
+// Returns the remedy for a transaction that the server cannot prepare. The causes share one SQLSTATE and the
+// message may be localized, so all causes are listed if none is recognized.
 const char* advice_on(const std::string& words) {
   static constexpr std::pair<const char*, const char*> traps[] = {
-      {"session-level", "it has locked one object for the session and for the transaction: take one of them"},
-      {"snapshot", "it has exported its snapshot: do so in a transaction of its own"},
+      {"session-level", "do not hold both session-level and transaction-level locks on one object"},
+      {"snapshot", "export the snapshot in a separate transaction"},
       {"temporary",
-       "it has used a temporary table: use a plain or unlogged table, or a common table expression"},
-      {"LISTEN", "it has used NOTIFY, LISTEN or UNLISTEN: notify after the commit, or write to an outbox"},
-      {"WITH HOLD", "it has opened a cursor WITH HOLD: close it before the end, or read it in full"}};
+       "replace the temporary table with a regular or unlogged table, or a common table expression"},
+      {"LISTEN", "run NOTIFY, LISTEN or UNLISTEN after the commit, or write to an outbox"},
+      {"WITH HOLD", "close the cursor WITH HOLD before the commit, or read it in full"}};
   for (const auto& [sign, advice] : traps)
     if (words.find(sign) != std::string::npos) return advice;
-  return "work in a branch may not use temporary tables, NOTIFY, LISTEN, cursors WITH HOLD, nor export its "
+  return "a branch must not use temporary tables, NOTIFY, LISTEN or cursors WITH HOLD, or export its "
          "snapshot";
 }
 
@@ -84,7 +84,7 @@ bool xa_branch::finish_work() {
       as_.nonce = nonce_of(home_, *number);
       return true;
     }
-    // What a serializable transaction has read is valid only if the transaction commits.
+    // The reads of a serializable transaction are valid only if it commits.
     if (end.is_serializable) (*lease_)->run("commit");
     (*lease_)->end_work();
     (*lease_)->renew();
@@ -100,8 +100,8 @@ bool xa_branch::finish_work() {
   }
 }
 
-// An UPDATE that found no row, or a LOCK TABLE, leaves a lock but no transaction number. Reading leaves only
-// the weakest kind of lock.
+// Assigns and returns a transaction ID if the branch holds locks beyond those of plain reads. An UPDATE that
+// matches no row, or LOCK TABLE, takes a lock without assigning an ID.
 std::optional<std::int64_t> xa_branch::number_if_locked() {
   const auto number =
       (*lease_)
@@ -128,7 +128,7 @@ ballot xa_branch::prepare() {
   return ballot::prepared;
 }
 
-// The row and the work are committed together, under the session's own role.
+// Commits the vow_branch row atomically with the work, under the login role.
 void xa_branch::commit_alone(const preparation& recorded_as) {
   if (!finish_work()) return;
   session& on = **lease_;
@@ -160,7 +160,8 @@ void xa_branch::resolve_alone(const preparation& recorded_as, const std::string&
   if (came_to == outcome::rolled_back) throw failures::connection_lost(as_, problem);
 }
 
-// The name is looked up last: if the work is over by then, the name is listed already or never will be.
+// The query checks the name last: if the transaction has ended by then, the name is either listed or never
+// will be.
 std::optional<bool> xa_branch::is_prepared() const {
   const std::string question = fmt::format(
       "with seen as (select coalesce({0} = 'aborted', false) or not exists (select from "
@@ -171,9 +172,9 @@ std::optional<bool> xa_branch::is_prepared() const {
       status_sql(as_), process_.number, process_.began, as_.name(),
       may_be_repeated_ ? request_has_its_lock(begun_as_) : "true");
   std::optional<bool> is;
-  server_.reading("looking for " + as_.name(), [&](session& on) {
+  server_.reading("looking up " + as_.name(), [&](session& on) {
     const auto row = on.run(question).rows.at(0);
-    // After a failover, the server that answers has the branch already or never will.
+    // After a failover, the new primary either has the branch already or never will.
     if (sql::is_true(row[0]) || sql::is_true(row[1]) || on.identity() != home_) is = sql::is_true(row[1]);
   });
   return is;

@@ -1,23 +1,23 @@
-// A transaction's work in one PostgreSQL database, prepared by the database itself.
+// A branch implemented as a PostgreSQL prepared transaction.
 //
-//               prepare()                     commit(), rollback()
-//   working ──────────────▶ prepared ────────────────────────────────▶ ended
-//      │  │ nothing written nor locked, or rollback()                    ▲ ▲
-//      │  └──────────────────────────────────────────────────────────────┘ │
-//      │  connection lost in PREPARE, not found out in time      rollback() │
-//      └────────────────────────────▶ in_doubt ─────────────────────────────┘
+//                prepare()                     commit(), rollback()
+//    active ───────────────▶ prepared ───────────────────────────────▶ finished
+//       │  │ read-only, or rollback()                                     ▲ ▲
+//       │  └──────────────────────────────────────────────────────────────┘ │
+//       │  connection lost in PREPARE, not resolved in time      rollback() │
+//       └────────────────────────────▶ in_doubt ────────────────────────────┘
 //
-//   working    a session of the pool is inside the transaction; with it, the work is lost
-//   prepared   the name is in the server's list, on its disk; no session is held
-//   in_doubt   prepare() has thrown. The branch has not voted, so its transaction rolls back; recovery rolls
-//              back what comes to be prepared
-//   ended      nothing is left to be done
+//    active     A pooled session is inside the transaction. Losing the session loses the work.
+//    prepared   The transaction is durable and listed in pg_prepared_xacts. No session is held.
+//    in_doubt   prepare() threw. The branch has not voted, so the transaction rolls back; recovery
+//               rolls back the branch if it turns out to be prepared.
+//    finished   Nothing remains to be done.
 //
-// If the connection is lost during PREPARE, prepare() looks for the name. If it is found, the branch is
-// prepared. If it is not found, that proves nothing: the server's process may still be preparing, and the
-// name may appear later. The branch will certainly never be prepared if the server calls the transaction's
-// number aborted, or if the server process is gone. (After a crash the number alone is not enough, because it
-// may be given out again.) While neither is so, prepare() waits, and at last leaves the branch in doubt.
+// If the connection is lost during PREPARE, prepare() looks up the name. If it is found, the branch is
+// prepared. Its absence proves nothing, because the backend may still be preparing. The branch can never
+// become prepared once the server reports its transaction ID as aborted or the backend has exited. (After a
+// crash the ID alone is insufficient, because it may be reused.) prepare() waits for one of these conditions,
+// and leaves the branch in doubt on timeout.
 #pragma once
 
 #include <cstdint>
@@ -33,18 +33,18 @@ namespace vow::postgres {
 
 class xa_branch final : public branch {
  public:
-  // `begun`: inside the transaction of the work (begin.h).
+  // `conn` must be inside the branch's transaction; see begin.h.
   xa_branch(server& on, const beginning& how, server::lease begun);
 
   [[nodiscard]] void* handle() override;
-  // Behind a transaction pooler, the process may serve somebody else next.
+  // Behind a transaction pooler, the backend may be reassigned to another client.
   [[nodiscard]] std::int64_t session_number() const override {
     return server_.how().allow_transaction_pooler ? 0 : process_.number;
   }
   [[nodiscard]] bool ask(const row_request& about) override;
   [[nodiscard]] ballot prepare() override;
   [[nodiscard]] preparation prepared_as(const preparation&) const override { return as_; }
-  // It can if the table vow_branch exists: a row in it tells the outcome afterwards.
+  // One-phase commit requires vow_branch, whose row records the outcome.
   [[nodiscard]] bool can_commit_alone() const override { return server_.records()->is_there(); }
   void commit_alone(const preparation& recorded_as) override;
   void commit() override;
@@ -54,29 +54,29 @@ class xa_branch final : public branch {
  private:
   enum class state : std::uint8_t { working, prepared, in_doubt, ended };
 
-  // Returns false if the work has only read. The branch is then over.
+  // Ends the application's work. Returns false if the branch was read-only, in which case it is finished.
   [[nodiscard]] bool finish_work();
   [[nodiscard]] std::optional<std::int64_t> number_if_locked();
   void resolve_alone(const preparation& recorded_as, const std::string& problem);
-  // Asks the server whether a branch in doubt is prepared. Returns none while the server may still be preparing it. Throws
-  // if the server does not answer.
+  // Queries whether an in-doubt branch is prepared. Returns nullopt while the server may still be preparing
+  // it. Throws if the server does not respond.
   [[nodiscard]] std::optional<bool> is_prepared() const;
   [[nodiscard]] ballot resolve_doubt(const std::string& problem);
   [[noreturn]] void throw_refusal(const sql::problem& why) const;
-  // The session is as new.
+  // Returns the session, which must already be reset, to the pool.
   void give_back();
-  // What the server said; the session is closed.
+  // Closes the session and returns the database error behind `cause`.
   [[nodiscard]] sql::problem let_go(const std::exception& why);
 
   server& server_;
   const preparation begun_as_;
   const bool may_be_repeated_;
-  preparation as_;  // with the nonce of nonce.h, once it has a number
+  preparation as_;  // gets the nonce of nonce.h once the transaction has an ID
   state state_ = state::working;
-  std::optional<server::lease> lease_;  // working
-  void* handle_ = nullptr;              // working
+  std::optional<server::lease> lease_;  // set while active
+  void* handle_ = nullptr;              // set while active
   const identity home_;
-  const server_process process_;  // that serves the work
+  const server_process process_;  // backend that runs the transaction
 };
 
 }  // namespace vow::postgres

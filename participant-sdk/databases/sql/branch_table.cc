@@ -26,7 +26,7 @@ std::string is(const preparation& which) {
 constexpr std::string_view open_states = "('attempting', 'prepared')";
 constexpr std::string_view ended_states = "('committed', 'cancelled')";
 
-// A row says of a saga's step that its saga runs.
+// Returns an SQL condition that matches the steps of sagas not yet known to be finished.
 std::string saga_runs() { return fmt::format("kind = 'step' and deadline = {}", record::saga_runs); }
 
 }  // namespace
@@ -95,7 +95,7 @@ std::string book::literal(std::string_view text) const { return with(dialect_.te
 
 std::vector<record::book::listed> book::list(bool have_ended, std::size_t at_most) {
   std::vector<listed> all;
-  with_table("listing what is on record", [&](const run_function& run) {
+  with_table("listing the rows of vow_branch", [&](const run_function& run) {
     all = list_records(run, dialect_, "kind not in ('step', 'xa')", have_ended, at_most);
   });
   return all;
@@ -104,7 +104,7 @@ std::vector<record::book::listed> book::list(bool have_ended, std::size_t at_mos
 bool book::says_committed(const std::string& xid) {
   bool is_there = false;
   if (!txn::parse_xid(xid)) return false;  // one that parses needs no quoting
-  with_table("looking for " + xid, [&](const run_function& run) {
+  with_table("looking up " + xid, [&](const run_function& run) {
     is_there = !run("select 1 from vow_branch where state = 'committed' and xid = '" + xid + "' limit 1")
                     .rows.empty();
   });
@@ -113,7 +113,7 @@ bool book::says_committed(const std::string& xid) {
 
 std::vector<std::string> book::old_sagas(const std::string& after, std::size_t at_most) {
   std::vector<std::string> all;
-  with_table("looking for old steps of sagas", [&](const run_function& run) {
+  with_table("listing old saga steps", [&](const run_function& run) {
     const answer found = run(
         fmt::format("select distinct xid from vow_branch where state in {} and created_at < {} and {} and "
                     "xid > {} order by xid limit {}",
@@ -124,7 +124,7 @@ std::vector<std::string> book::old_sagas(const std::string& after, std::size_t a
 }
 
 void book::sagas_have_ended(const std::vector<std::string>& xids) {
-  with_table("noting sagas that have ended", [&](const run_function& run) {
+  with_table("marking sagas as finished", [&](const run_function& run) {
     for (const std::string& xid : xids)
       run(fmt::format("update vow_branch set deadline = {0}, created_at = {0} where xid = {1} and {2}",
                       dialect_.now, literal(xid), saga_runs()));
@@ -132,7 +132,7 @@ void book::sagas_have_ended(const std::vector<std::string>& xids) {
 }
 
 void book::clean() {
-  with_table("cleaning the table vow_branch", [&](const run_function& run) {
+  with_table("removing expired rows from vow_branch", [&](const run_function& run) {
     constexpr std::size_t batch = 500;
     const std::int64_t last = retained_since(run);
     for (int left = 20; left > 0; --left) {
@@ -144,8 +144,8 @@ void book::clean() {
       for (const auto& row : old.rows)
         keys += fmt::format("{}(xid = {} and branch = {})", keys.empty() ? "" : " or ", literal(text(row[0])),
                             literal(text(row[1])));
-      // coalesce() keeps the server from using the index of states. MySQL needs a hint too: else it may read the whole
-      // table, and wait for rows that belong to others.
+      // coalesce() prevents the use of the state index. MySQL also needs the hint, or it may scan the whole
+      // table and block on rows locked by other transactions.
       if (!keys.empty())
         run(
             fmt::format("delete /*+ INDEX(vow_branch PRIMARY) */ from vow_branch where coalesce(state, '') "

@@ -1,4 +1,4 @@
-// The table vow_branch (vow/record.h), as far as it is the same in all databases.
+// Database-independent parts of the vow_branch table (vow/record.h).
 #pragma once
 
 #include <chrono>
@@ -15,17 +15,17 @@
 
 namespace vow::sql {
 
-// Throws misuse if the name would have to be quoted: none that a transaction gives has to.
+// Throws misuse if the name is malformed. Valid names need no SQL escaping.
 void must_be_sound(const preparation& which);
 
-// Runs a statement. What it throws passes through.
+// Function that runs a statement. Its exceptions propagate to the caller.
 using run_function = std::function<answer(const std::string& sql)>;
 
-// On a server.
+// Implementation of record::rows for PostgreSQL, MariaDB and MySQL.
 class record_rows final : public record::rows {
  public:
   using ask_function = std::function<bool(const row_request& about)>;
-  // `table` may include the name of its database.
+  // `table` may be qualified with a schema or database.
   record_rows(run_function run, const dialect& in, std::string table, ask_function ask = {})
       : run_(std::move(run)), in_(in), table_(std::move(table)), ask_(std::move(ask)) {}
 
@@ -41,7 +41,7 @@ class record_rows final : public record::rows {
   const ask_function ask_;
 };
 
-// As record::book::list(), of the rows for which `condition` holds.
+// Implements record::store::list() for the rows that match `condition`.
 [[nodiscard]] std::vector<record::book::listed> list_records(const run_function& run, const dialect& in,
                                                              std::string_view condition, bool have_ended,
                                                              std::size_t at_most);
@@ -54,18 +54,18 @@ class book : public record::book {
   [[nodiscard]] bool says_committed(const std::string& xid) final;
   [[nodiscard]] std::vector<std::string> old_sagas(const std::string& after, std::size_t at_most) final;
   void sagas_have_ended(const std::vector<std::string>& xids) final;
-  // 10,000 rows at most. It finds them without locks, and then removes them by key. If it searched and removed at once, along
-  // the index of states, it would meet transactions that change a row's state, and each could wait for the other.
+  // Removes up to 10,000 rows. Finds them without locking and then deletes by primary key: a single DELETE
+  // along the state index could deadlock with transactions that update a row's state.
   void clean() override;
 
  protected:
-  // Calls `use` outside of any transaction, perhaps more than once. If there is no table, nothing is done, and nothing thrown.
+  // with_table() calls `use` outside a transaction, possibly more than once. A missing table is a no-op.
   using table_use = std::function<void(const run_function& run)>;
   virtual void with_table(const std::string& doing, const table_use& use) = 0;
 
  private:
-  // Before this moment, rows have been kept for long enough. A number, since a clock in a condition would keep a server
-  // from using the index.
+  // Returns the time before which rows have expired. It is passed as a constant, because calling the clock in
+  // a condition would prevent the use of the index.
   [[nodiscard]] std::int64_t retained_since(const run_function& run) const;
   [[nodiscard]] std::string literal(std::string_view text) const;
 

@@ -7,7 +7,7 @@
 namespace vow::sql {
 namespace {
 
-// A dot stands between the names of a schema and of its table.
+// Quotes a table name, which may be qualified as "schema.table".
 std::string table_of(std::string_view name, char quote) {
   const std::size_t dot = name.find('.');
   if (dot == std::string_view::npos) return in_quotes(name, quote);

@@ -1,13 +1,13 @@
-// A bounded number of sessions on one database, kept open between branches.
+// Bounded pool of sessions to one database.
 //
-//            take()            give_back()
-//   (none) ─────────▶ leased ─────────────▶ idle ──take()──▶ leased
-//                       │ lease destroyed
-//                       └─────────────────▶ closed
+//            acquire()          release()
+//    (none) ─────────▶ leased ─────────────▶ idle ──acquire()──▶ leased
+//                        │ lease destroyed
+//                        └─────────────────▶ closed
 //
-// A session returns to the pool only if its user says, by give_back(), that it is as new. Otherwise it is closed. So
-// the pool never hands out a session in a doubtful state. A pool that keeps none idle hands them back instead, to the
-// pool of the program from which they come.
+// A session is reused only if its user calls release() to declare it clean; otherwise it is closed. The pool
+// therefore never hands out a session in an unknown state. If `keeps_idle` is false, released sessions go
+// back to the application's pool.
 #pragma once
 
 #include <algorithm>
@@ -32,7 +32,7 @@ class pool {
  public:
   using time_point = std::chrono::steady_clock::time_point;
 
-  // `none_free` makes the error for who has waited in vain.
+  // `exhausted_error` creates the error that acquire() throws on timeout.
   pool(std::size_t sessions_max, bool keeps_idle, std::function<std::unique_ptr<Session>()> open,
        std::function<error()> none_free)
       : sessions_max_(sessions_max),
@@ -45,7 +45,7 @@ class pool {
   pool(const pool&) = delete;
   pool& operator=(const pool&) = delete;
 
-  // The right to use a session. One thread uses it at a time.
+  // Exclusive use of one session. Not thread-safe.
   class lease {
    public:
     lease(lease&& from) noexcept
@@ -61,16 +61,16 @@ class pool {
 
     Session& operator*() const { return *session_; }
     Session* operator->() const { return session_.get(); }
-    // The session was idle for some time, so it may be dead although a new one would work.
+    // Returns true if the session was idle in the pool, in which case its connection may be dead.
     [[nodiscard]] bool is_reused() const { return is_reused_; }
-    // Closes the session and takes the next one: an idle one, or a new one.
+    // Closes the session and replaces it with an idle or new one.
     void replace() {
       pool_->close(std::move(session_));
       session_ = pool_->take_idle();
       is_reused_ = session_ != nullptr;
       if (!is_reused_) session_ = pool_->open_();
     }
-    // To be called only if the session is as new.
+    // Returns the session to the pool. The session must have been reset.
     void give_back() {
       pool* const to = std::exchange(pool_, nullptr);
       to->keep(std::move(session_));
@@ -86,7 +86,8 @@ class pool {
     bool is_reused_ = false;
   };
 
-  // What may take long, or takes another session meanwhile, leaves some places free for what it may wait for.
+  // Waits for a session until `until`. Callers that may block, or acquire a second session, pass `headroom`
+  // to leave that many slots free for the operations that they depend on.
   [[nodiscard]] lease take(time_point until, std::size_t leaves_free = 0, const std::stop_token& stop = {}) {
     {
       std::unique_lock lock(mutex_);
@@ -99,11 +100,11 @@ class pool {
     return place;
   }
 
-  // An eighth of the places: enough for the ends of branches to keep up with those who work.
+  // Returns the unit of headroom: an eighth of the pool, enough for phase two to keep up.
   [[nodiscard]] std::size_t reserve() const {
     return sessions_max_ < 4 ? 0 : std::max<std::size_t>(1, sessions_max_ / 8);
   }
-  // Closes all idle sessions, because one of them was found dead.
+  // Closes all idle sessions. Called after one of them is found dead.
   void drop_idle() {
     while (auto one = take_idle()) close(std::move(one));
   }
@@ -135,9 +136,9 @@ class pool {
       const std::lock_guard lock(mutex_);
       --leased_;
     }
-    place_free_.notify_all();  // some of those who wait may need more free places than this one
+    place_free_.notify_all();  // waiters differ in the headroom that they need
   }
-  // The child of a fork() must not close a connection: that would end the session of its parent.
+  // After fork(), the child leaks the session, because closing it would end the parent's session.
   void close(std::unique_ptr<Session> one) const {
     if (owner_ != ::getpid()) (void)one.release();
   }
@@ -147,7 +148,7 @@ class pool {
   const std::function<std::unique_ptr<Session>()> open_;
   const std::function<error()> none_free_;
   const ::pid_t owner_ = ::getpid();
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::condition_variable_any place_free_;
   std::vector<std::unique_ptr<Session>> idle_;
   std::size_t leased_ = 0;

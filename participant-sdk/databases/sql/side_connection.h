@@ -1,4 +1,4 @@
-// A connection beside those of the work, for questions about them. It is kept open between questions.
+// A persistent connection outside the pool, used to monitor and cancel the statements of pooled sessions.
 #pragma once
 
 #include <memory>
@@ -12,11 +12,11 @@ namespace vow::sql {
 // Thread-safe.
 class side_connection {
  public:
-  // `is_lost`: whether the connection is of no use after this. `first`: the first statement on each.
+  // `is_lost` identifies errors that break the connection. `init_sql` runs on each new connection.
   side_connection(const connect_function& connect, bool (*is_lost)(const problem& why), const char* first)
       : connect_(connect), is_lost_(is_lost), first_(first) {}
 
-  // Opens a connection if there is none, or if the last one was lost. Throws failure.
+  // Runs a statement, connecting or reconnecting if necessary. Throws `failure`.
   answer run(const std::string& sql) {
     const std::lock_guard lock(mutex_);
     for (bool is_new = false;;) {
@@ -39,7 +39,7 @@ class side_connection {
   const connect_function& connect_;
   bool (*const is_lost_)(const problem&);
   const char* const first_;
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards connection_
   std::unique_ptr<connection> connection_;
 };
 

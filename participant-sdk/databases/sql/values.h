@@ -1,4 +1,4 @@
-// The values of an answer (vow/sql.h), and names in a statement.
+// Helpers for reading query results (vow/sql.h) and for encoding values in statements.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@
 
 namespace vow::sql {
 
-// NULL is an empty text, 0 and false.
+// These conversions map NULL to an empty string, 0 and false.
 [[nodiscard]] inline std::string text(const std::optional<std::string>& cell) { return cell.value_or(""); }
 [[nodiscard]] inline std::int64_t number(const std::optional<std::string>& cell) {
   return cell ? std::strtoll(cell->c_str(), nullptr, 10) : 0;
@@ -20,14 +20,14 @@ namespace vow::sql {
   return cell == "t" || cell == "1";
 }
 
-// The first column.
+// Returns the first column as integers.
 [[nodiscard]] inline std::vector<std::int64_t> numbers(const answer& of) {
   std::vector<std::int64_t> all;
   for (const auto& row : of.rows) all.push_back(number(row.at(0)));
   return all;
 }
 
-// Two digits for each byte.
+// Returns two hexadecimal digits for each byte.
 [[nodiscard]] inline std::string in_hex(std::string_view bytes) {
   constexpr std::string_view digits = "0123456789abcdef";
   std::string text;
@@ -38,14 +38,14 @@ namespace vow::sql {
   return text;
 }
 
-// FNV-1a. Fixed for ever: processes of all versions must come to the same. `before`: that of what precedes.
+// Returns the FNV-1a hash. Must never change: all SDK versions must agree. `seed` chains calls.
 [[nodiscard]] inline std::uint64_t hash_of(std::string_view bytes,
                                            std::uint64_t before = 0xcbf29ce484222325) {
   for (const char c : bytes) before = (before ^ static_cast<unsigned char>(c)) * 0x100000001b3;
   return before;
 }
 
-// A name, or a text, as it stands in SQL: each quote in it is doubled.
+// Quotes an identifier or string for SQL, doubling any embedded quotes.
 [[nodiscard]] inline std::string in_quotes(std::string_view name, char by = '"') {
   std::string all(1, by);
   for (const char c : name) all.append(c == by ? 2 : 1, c);

@@ -10,7 +10,7 @@ namespace vow::sqlite {
 const functions* api = nullptr;
 
 void use(const functions& of) {
-  static const functions first = of;  // the program may unload the library that has `of`
+  static const functions first = of;  // copied, because the application may unload the library that owns the table
   static const bool is_set = (api = &first, true);
   if (!is_set || first.open_v2 != of.open_v2) throw failures::two_copies();
 }
@@ -56,7 +56,7 @@ void engine::give_back(sqlite3_stmt* one) noexcept {
     const auto at = has_room ? kept_.try_emplace(api->sql(one)).first : kept_.find(api->sql(one));
     if (at != kept_.end() && at->second == nullptr) std::swap(at->second, one);
   } catch (...) {
-    // It is compiled again when it is needed.
+    // The statement is recompiled on its next use.
   }
   api->finalize(one);
 }

@@ -1,4 +1,4 @@
-// SQLite's C API as this adapter uses it: rows, statements, and what goes wrong with them.
+// Thin C++ wrappers around SQLite's C API: values, statements and errors.
 #pragma once
 
 #include <cstdint>
@@ -14,24 +14,24 @@
 
 namespace vow::sqlite {
 
-// SQLite as the program links it. Null until use().
+// The application's SQLite functions. Null until bind_library() is called.
 extern const functions* api;
-// Throws if another copy of SQLite was named before.
+// Sets `api`. Throws if a different copy of SQLite is already bound.
 void use(const functions& of);
 
-// What SQLite itself said.
+// An error reported by SQLite.
 struct engine_error : std::runtime_error {
   engine_error(sqlite3* database, int result);
   [[nodiscard]] bool is_busy() const { return code == SQLITE_BUSY || code == SQLITE_LOCKED; }
   int code;
 };
 
-// One value, exactly as it is stored.
+// A value in its exact storage class.
 struct value {
   int type = SQLITE_NULL;
   std::int64_t integer = 0;
   double real = 0;
-  std::string bytes = {};  // of texts and blobs
+  std::string bytes = {};  // text or blob content
 
   bool operator==(const value&) const = default;
   [[nodiscard]] static value of(sqlite3_value* from);
@@ -40,8 +40,8 @@ using row = std::vector<value>;
 
 using sql::in_quotes;
 
-// A connection that keeps the adapter's own statements compiled: for most of them, compiling takes longer
-// than running. It does not keep the program's statements.
+// A connection with a cache of the adapter's prepared statements, most of which take longer to compile than
+// to run. The application's statements are not cached.
 class engine {
  public:
   explicit engine(sqlite3* on) : on_(on) {}
@@ -52,14 +52,14 @@ class engine {
   operator sqlite3*() const { return on_; }  // NOLINT(google-explicit-constructor): for SQLite's functions
   [[nodiscard]] sqlite3_stmt* take(std::string_view sql);
   void give_back(sqlite3_stmt* one) noexcept;
-  // To be called before the connection is closed.
+  // Finalizes all cached statements. Must be called before the connection is closed.
   void forget() noexcept;
 
  private:
-  static constexpr std::size_t kept_max = 200;  // there are some for each table
+  static constexpr std::size_t kept_max = 200;  // each table needs several
 
   sqlite3* const on_;
-  std::unordered_map<std::string, sqlite3_stmt*> kept_;  // by their text; null while one is in use
+  std::unordered_map<std::string, sqlite3_stmt*> kept_;  // keyed by SQL; null while in use
 };
 
 class statement {
@@ -76,7 +76,7 @@ class statement {
   statement& bind_blob(int at, std::string_view bytes);
   statement& bind_all(const row& values, int from = 1);
 
-  // True if there is a row.
+  // Advances to the next row. Returns false when there are no more rows.
   bool step();
   void run();
   // Returns SQLite's result code.
@@ -100,10 +100,10 @@ class statement {
 };
 
 void execute(sqlite3* database, const std::string& sql);
-// Of one statement.
+// Runs a single statement and returns all its rows.
 [[nodiscard]] sql::answer answer_to(sqlite3* database, const std::string& sql);
 
-// `on` is a sqlite3* or an engine.
+// These return the first column of the first row. `conn` is a sqlite3* or an engine.
 [[nodiscard]] std::int64_t integer_of(auto& on, std::string_view query) {
   statement asked(on, query);
   return asked.step() ? asked.integer(0) : 0;
@@ -113,7 +113,7 @@ void execute(sqlite3* database, const std::string& sql);
   return asked.step() ? asked.text(0) : std::string();
 }
 
-// Resets the user's open statements too: they could keep a transaction from ending.
+// Resets all running statements, including the application's, which could prevent a transaction from ending.
 void reset_statements(sqlite3* on);
 
 }  // namespace vow::sqlite

@@ -13,7 +13,7 @@ bool is_one_of(std::string_view name, const auto& names) {
                      [&](const char* each) { return api->stricmp(std::string(name).c_str(), each) == 0; });
 }
 
-// Pragmas that only read, even with an argument; and one whose effect ends with the transaction.
+// Allows read-only pragmas, and defer_foreign_keys, whose effect ends with the transaction.
 bool may_ask(const char* pragma, const char* argument) {
   constexpr std::array always{"table_info",    "table_xinfo",     "table_list",       "index_list",
                               "index_info",    "index_xinfo",     "foreign_key_list", "foreign_key_check",
@@ -30,13 +30,13 @@ bool may_ask(const char* pragma, const char* argument) {
 std::string write_refusal(const tables& known, const std::string& name, const char* in) {
   if (name == "sqlite_master" || name == "sqlite_temp_master") return "it changes the schema";
   if (in != nullptr && std::string_view(in) != "main") {
-    return "it writes to " + std::string(in) + "." + name + ": only the main database is kept";
+    return "it writes to " + std::string(in) + "." + name + ": only the main database is supported";
   }
   if (is_ours(name)) return "it writes to " + name + ", which belongs to Vow";
   if (is_of_sqlite(name)) return "it writes to " + name + ", which belongs to SQLite";
   if (known.is_view(name)) return {};
   const table* of = known.find(name);
-  if (of == nullptr) return "it writes to " + name + ", which is no table that can be followed";
+  if (of == nullptr) return "it writes to " + name + ", whose changes cannot be tracked";
   return of->refusal.empty() ? std::string() : "it writes to " + name + ": " + of->refusal;
 }
 
@@ -55,19 +55,19 @@ std::string refusal(const tables& known, int action, const char* first, const ch
     case SQLITE_DELETE:
       return write_refusal(known, name, in);
     case SQLITE_SAVEPOINT:
-      return second != nullptr && is_ours(second) ? "savepoints named vow_ belong to Vow" : std::string();
+      return second != nullptr && is_ours(second) ? "savepoint names starting with vow_ are reserved" : std::string();
     case SQLITE_TRANSACTION:
-      return "it is " + name + ", but the transaction is Vow's: it ends when the branch does";
+      return name + " is not allowed: Vow controls the transaction";
     case SQLITE_PRAGMA:
-      return may_ask(first, second) ? std::string() : "it is PRAGMA " + name + ", which changes settings";
+      return may_ask(first, second) ? std::string() : "PRAGMA " + name + " changes settings";
     case SQLITE_ATTACH:
     case SQLITE_DETACH:
-      return "it attaches or detaches a database: only the main one is kept";
+      return "it attaches or detaches a database: only the main database is supported";
     case SQLITE_CREATE_VTABLE:
     case SQLITE_DROP_VTABLE:
-      return "it makes or drops a virtual table, whose changes cannot be followed";
+      return "it creates or drops a virtual table, whose changes cannot be tracked";
     default:
-      return "it changes the schema or what SQLite knows of it, which cannot be kept until the end";
+      return "it changes the schema or its statistics, which cannot be deferred until the commit";
   }
 }
 

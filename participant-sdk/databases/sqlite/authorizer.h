@@ -1,8 +1,8 @@
-// What the statements of a branch may do: read everything, and write rows of ordinary tables in the main
-// database. All else is refused before it runs, since a branch could not undo it and do it again later:
-// changes of the schema, other databases, virtual tables, the transaction itself, settings that are written
-// to the file, and tables of Vow and of SQLite. Temporary tables are refused too: they are not part of the
-// database, so their rows would be lost with the work at prepare().
+// Restricts the statements of a branch to reads, and to row changes in ordinary tables of the main database.
+// Everything else is rejected before it runs, because the branch could not roll it back at prepare and replay
+// it at commit: schema changes, other databases, virtual tables, transaction control, persistent settings,
+// and the internal tables of Vow and SQLite. Temporary tables are rejected too, since their rows would be
+// lost at prepare().
 #pragma once
 
 #include <string>
@@ -11,7 +11,8 @@
 
 namespace vow::sqlite {
 
-// Why the statement is refused; empty if it is permitted. Takes the arguments of an SQLite authorizer.
+// Returns the reason for rejecting a statement, or an empty string if it is allowed. Takes the arguments of a
+// SQLite authorizer callback.
 [[nodiscard]] std::string refusal(const tables& known, int action, const char* first, const char* second,
                                   const char* in);
 

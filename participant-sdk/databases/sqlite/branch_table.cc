@@ -5,7 +5,7 @@
 const vow::sql::dialect vow::sqlite::dialect{
     .now = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)",
     .text = "CAST(x'{}' AS TEXT)",
-    .quote = '`',  // SQLite takes an unknown name in double quotes for a text
+    .quote = '`',  // SQLite treats an unknown double-quoted name as a string
     .literal = [](const vow::column_value& of) {
       return of.is_number() ? of.text() : in_quotes(of.text(), '\'');
     }};

@@ -1,18 +1,17 @@
-// The table vow_branch (record.h) in SQLite, and what its rows of kind "xa" mean.
+// The vow_branch table (record.h) in SQLite. Rows of kind "xa" have this life cycle:
 //
-//                       prepare()               commit
-//   (no row) ─────────────────────▶ prepared ───────────▶ committed ──┐
-//      │                               │ rollback                     │ past deadline and retention
-//      │ rollback before the work      ▼                              ▼
-//      └──────────────────────────▶ cancelled ──────────────────▶ (no row)
+//                        prepare()               commit
+//    (no row) ─────────────────────▶ prepared ───────────▶ committed ──┐
+//       │                               │ rollback                     │ past deadline and retention
+//       │ rollback before the work      ▼                              ▼
+//       └──────────────────────────▶ cancelled ──────────────────▶ (no row)
 //
-//   state         at most one row of this kind is prepared: it holds the whole database for writers, as a
-//                 write transaction of SQLite's own does, and the triggers vow_guard_... (xa/guard_triggers.h) refuse
-//                 all writers while it is
-//   payload       prepared: the kept rows (xa/row_images.h); else NULL
+// At most one such row is prepared. It acts as a write lock on the whole database, enforced by the guard
+// triggers (xa/guard_triggers.h). Its payload holds the row images (xa/row_images.h), and is NULL in other
+// states.
 //
-// `committed` answers a second commit, `cancelled` a second rollback, and the work that comes after its
-// rollback. Rows can go once the deadline is past, since no work begins after it.
+// A `committed` row makes commit idempotent. A `cancelled` row makes rollback idempotent and rejects work
+// that arrives after the rollback. Rows can be removed after the deadline, because no work begins after it.
 #pragma once
 
 #include <chrono>
@@ -31,23 +30,23 @@ extern const sql::dialect dialect;
 namespace records {
 
 [[nodiscard]] bool exist(engine& database);
-// In the open transaction.
+// Creates the table if it is missing, within the open transaction.
 void make(engine& database);
-// The one that holds the database.
+// Returns the prepared branch that holds the database, if any.
 [[nodiscard]] std::optional<record::row> holder(engine& database);
 [[nodiscard]] std::string says_who_holds(const preparation& holder);
 
-// As those of record::rows.
+// See record::rows.
 [[nodiscard]] bool add(engine& database, const record::row& one);
 [[nodiscard]] std::optional<record::row> find(engine& database, const preparation& which);
 void change(engine& database, const preparation& which, record::state to, std::string_view payload = {});
 [[nodiscard]] bool is_past_deadline(engine& database, const std::string& xid);
 
-// As record::book::list(), with those of kind "xa".
+// Like record::store::list(), but includes rows of kind "xa".
 [[nodiscard]] std::vector<record::book::listed> list(engine& database, bool have_ended, std::size_t at_most);
 
-// Removes rows of all kinds that ended longer ago than `retention`. Returns how many: at most clean_max, so
-// that nobody waits long.
+// remove_expired() deletes rows of any kind that finished more than `retention` ago, and returns their
+// number. It deletes at most this many, to keep the write lock short.
 inline constexpr int clean_max = 1'000;
 int clean(engine& database, std::chrono::milliseconds retention);
 

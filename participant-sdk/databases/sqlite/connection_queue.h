@@ -1,15 +1,11 @@
-// Who may use the one connection next.
+// Arbitrates access to the single connection. Thread-safe.
 //
-// Threads that want to begin work wait in line, in the order in which they came. Only one can write at a
-// time, and if all of them looked whenever something changes, nearly all would look in vain. The first in
-// line waits until nobody uses the connection and no prepared branch holds the database. Threads that end a
-// prepared branch, or look for one, go first: the line waits for them.
+// Threads that want to begin work wait in FIFO order, which avoids a thundering herd, since only one can
+// write at a time. The head of the queue waits until the connection is free and no prepared branch holds the
+// database. Threads that finish or list prepared branches have priority over the queue.
 //
-// Whether a branch holds the database is only a hint, which comes from this process's own branches and from
-// the last look. Another process may have ended that branch without telling. So the first in line looks again
-// every 10 ms.
-//
-// Thread-safe.
+// The recorded holder of the database is only a hint, taken from this process's branches and from the last
+// poll. Another process may finish that branch without notice, so the head of the queue polls every 10 ms.
 #pragma once
 
 #include <algorithm>
@@ -27,11 +23,11 @@ class line {
  public:
   using clock = std::chrono::steady_clock;
 
-  // `look_every`: how often the first in line looks whether another process has ended the prepared branch.
+  // `poll_interval` is how often the head checks whether another process has finished the branch.
   explicit line(std::chrono::milliseconds look_every = std::chrono::milliseconds(10))
       : look_every_(look_every) {}
 
-  // The place of one thread that wants to begin work.
+  // A thread's position in the queue.
   class place {
    public:
     explicit place(line& in) : in_(in) {
@@ -46,7 +42,7 @@ class line {
     place(const place&) = delete;
     place& operator=(const place&) = delete;
 
-    // Returns false if its turn did not come in time.
+    // Acquires the connection. Returns false on timeout or cancellation.
     [[nodiscard]] bool take(clock::time_point until, const std::stop_token& stop = {}) {
       std::unique_lock lock(in_.mutex_);
       if (!is_first_.wait_until(lock, stop, until, [&] { return in_.places_.front() == this; })) return false;
@@ -66,19 +62,19 @@ class line {
     std::condition_variable_any is_first_;
   };
 
-  // For a thread that does not want to begin work. It does not stand in line.
+  // Acquires the connection ahead of the queue. Returns false on timeout.
   [[nodiscard]] bool take_between(clock::time_point until) {
     std::unique_lock lock(mutex_);
     ++between_;
     const bool is_mine = is_free_.wait_until(lock, until, [&] { return !is_taken_; });
     --between_;
-    if (is_mine) is_taken_ = true;  // if not, the current user gives it back and notifies the first in line
+    if (is_mine) is_taken_ = true;  // otherwise the current user's release() wakes the head
     return is_mine;
   }
   void give_back() {
     const std::lock_guard lock(mutex_);
     is_taken_ = false;
-    is_free_.notify_all();  // the first in line, and those between
+    is_free_.notify_all();  // the head of the queue and the priority waiters
   }
 
   void is_held(std::string by) {
@@ -91,10 +87,10 @@ class line {
     holder_.clear();
     is_free_.notify_all();
   }
-  // Why one waits.
+  // Describes why the connection is unavailable, for error messages.
   [[nodiscard]] std::string obstacle() {
     const std::lock_guard lock(mutex_);
-    return holder_.empty() ? "another branch of this process is at work in it" : "it is held by " + holder_;
+    return holder_.empty() ? "another branch of this process is active in it" : "it is held by " + holder_;
   }
 
  private:
@@ -102,11 +98,11 @@ class line {
   [[nodiscard]] bool is_held_until_looked_at() const { return !holder_.empty() && clock::now() < look_at_; }
 
   const std::chrono::milliseconds look_every_;
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::condition_variable_any is_free_;
   bool is_taken_ = false;
-  int between_ = 0;     // how many wait in take_between()
-  std::string holder_;  // as far as is known; empty: nobody
+  int between_ = 0;     // threads in acquire_priority()
+  std::string holder_;  // last known holder; empty if none
   clock::time_point look_at_;
   std::deque<place*> places_;
 };

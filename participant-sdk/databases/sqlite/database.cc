@@ -11,7 +11,7 @@
 
 namespace vow::sqlite {
 
-// Of this process. A program may make a resource before main().
+// The open databases of this process. Function-local, because resources may precede main().
 struct database::Registry {
   std::mutex mutex;  // guards what follows
   std::set<identity> files;
@@ -45,7 +45,7 @@ database::database(std::string path, options how) : path_(std::move(path)), how_
   }
 }
 
-// A child of fork() must not close the connection: this would checkpoint the file while its parent uses it.
+// After fork(), the child must not close the connection: that would checkpoint the parent's file.
 database::~database() {
   if (is_of_this_process()) {
     close();
@@ -54,11 +54,11 @@ database::~database() {
   }
 }
 
-// Statements that a program still keeps hold the connection open, but can no longer write anything.
+// Statements that the application has not finalized keep the connection open, but can no longer write.
 void database::close() noexcept {
   if (connection_ == nullptr) return;
   engine_.reset();
-  if (how_.connection && !has_hooks_) {  // another resource may have some there
+  if (how_.connection && !has_hooks_) {  // the hooks may belong to another resource
     connection_ = nullptr;
     const std::lock_guard lock(all().mutex);
     if (claimed_) all().files.erase(identity_);
@@ -81,7 +81,7 @@ void database::close() noexcept {
 void database::refuse(const std::vector<finding>& found) const {
   for (const finding& each : found) {
     if (each.how != severity::blocks || (each.code == "VOW-5153" && how_.may_lose_on_power_failure)) continue;
-    throw misuse({each.code, path_ + " cannot be used as it is: " + each.what, each.remedy, {}});
+    throw misuse({each.code, path_ + " is misconfigured: " + each.what, each.remedy, {}});
   }
 }
 
@@ -99,7 +99,7 @@ void database::open() {
 
 void database::claim() {
   struct stat status {};
-  if (::stat(path_.c_str(), &status) != 0) return;  // another file system than the usual one
+  if (::stat(path_.c_str(), &status) != 0) return;  // not on the default file system
   identity_ = {status.st_dev, status.st_ino};
   const std::lock_guard lock(all().mutex);
   claimed_ = all().files.insert(identity_).second;
@@ -130,7 +130,7 @@ void database::check_hooks(const std::string& xid) {
 }
 
 database::hooks database::set_hooks() {
-  // Installed for good: a statement compiled without the hook could empty a table without reporting its rows.
+  // The hook stays installed: a statement compiled without it could truncate a table unnoticed.
   void* const before_changes = api->preupdate_hook(
       connection_,
       [](void* self, sqlite3* on, int operation, char const* in, char const* name, sqlite3_int64 from,
@@ -149,7 +149,7 @@ int database::authorize(void* self, int action, const char* first, const char* s
   auto& is = *static_cast<database*>(self);
   if (is.works_as_vow()) return SQLITE_OK;
   try {
-    is.refusal_ = !is.is_at_work_ ? "no branch is at work on this connection"
+    is.refusal_ = !is.is_at_work_ ? "no branch is active on this connection"
                                   : sqlite::refusal(is.tables_, action, first, second, in);
     return is.refusal_.empty() ? SQLITE_OK : SQLITE_DENY;
   } catch (...) {
@@ -189,19 +189,19 @@ std::vector<finding> check_library() {
   if (api->compileoption_used("ENABLE_PREUPDATE_HOOK") == 0 || api->libversion_number() < 3'037'000) {
     into.push_back(
         {severity::blocks, "VOW-5150",
-         std::string("SQLite ") + api->libversion() + " cannot tell which rows a statement changes",
+         std::string("SQLite ") + api->libversion() + " cannot report which rows a statement changes",
          "link SQLite 3.37 or later, compiled with SQLITE_ENABLE_PREUPDATE_HOOK"});
   }
   if (api->threadsafe() == 0) {
     into.push_back({severity::blocks, "VOW-5150", "SQLite is compiled without SQLITE_THREADSAFE",
-                    "link one compiled with it: branches are ended on threads of the client"});
+                    "link a thread-safe build: phase two runs on the client's threads"});
   }
   if (api->libversion_number() < 3'051'003) {
     into.push_back(
         {severity::warns, "VOW-5160",
          std::string("SQLite ") + api->libversion() +
-             " can corrupt a database in WAL mode that several connections write to or check-point",
-         "use SQLite 3.51.3 or later; until then let one process alone open the file, by one connection"});
+             " can corrupt a database in WAL mode that several connections write to or checkpoint",
+         "use SQLite 3.51.3 or later; until then open the file from one process with one connection"});
   }
   return into;
 }
@@ -211,21 +211,21 @@ std::vector<finding> check_settings(engine& on) {
   const std::string mode = text_of(on, "PRAGMA main.journal_mode");
   if (mode != "wal") {
     into.push_back({severity::tells, "VOW-5152", "the journal is in mode " + mode,
-                    "nothing: the first branch changes it to WAL, for good"});
+                    "no action is needed: opening the resource switches it to WAL permanently"});
   }
   if (integer_of(on, "PRAGMA main.synchronous") < 2) {
     into.push_back({severity::blocks, "VOW-5153",
-                    "PRAGMA synchronous is below FULL: a power failure could lose what was vowed",
-                    "set it to FULL or EXTRA in on_open, or allow the loss by may_lose_on_power_failure"});
+                    "PRAGMA synchronous is below FULL: a power failure could lose prepared branches",
+                    "set it to FULL or EXTRA in on_open, or accept the risk with allow_non_durable"});
   }
   const std::string encoding = text_of(on, "PRAGMA encoding");
   if (encoding != "UTF-8") {
-    into.push_back({severity::blocks, "VOW-5154", "texts are in " + encoding,
-                    "copy the data into a database made with PRAGMA encoding = 'UTF-8'"});
+    into.push_back({severity::blocks, "VOW-5154", "the text encoding is " + encoding,
+                    "copy the data into a database created with PRAGMA encoding = 'UTF-8'"});
   }
   if (integer_of(on, "SELECT count(*) FROM temp.sqlite_schema") > 0) {
     into.push_back({severity::blocks, "VOW-5155", "the connection has temporary tables, views or triggers",
-                    "make them in another connection: temporary triggers would fire again at the commit"});
+                    "create them on another connection: temporary triggers would fire again at the commit"});
   }
   return into;
 }
@@ -237,7 +237,7 @@ bool database::ask(const row_request& about) const {
     const bool changes = about.is == row_request::kind::advance || about.is == row_request::kind::fence;
     return changes ? api->changes(connection_) > 0 : is_there;
   } catch (const engine_error& why) {
-    if (why.code != SQLITE_ERROR && why.code != SQLITE_AUTH) throw;  // the request is right; the file is not
+    if (why.code != SQLITE_ERROR && why.code != SQLITE_AUTH) throw;  // not caused by the request
     const bool is_refused = why.code == SQLITE_AUTH && !refusal_.empty();
     throw sql::failure({.sqlstate = {}, .words = is_refused ? refusal_ : why.what()});
   }

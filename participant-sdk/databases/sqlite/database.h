@@ -1,13 +1,13 @@
-// The one connection of this process to a database file, and who may use it now.
+// This process's single connection to a database file.
 //
-// There is only one, because SQLite before 3.51.3 can corrupt a file in WAL mode that several connections
-// use, and because the database has one writer anyway. A branch has the connection from its first statement
-// to prepare() or its end. In between, prepared branches are ended, which takes a moment each.
+// There is only one because SQLite before 3.51.3 can corrupt a WAL database that several connections use, and
+// because SQLite has a single writer anyway. A branch holds the connection from its first statement until it
+// is prepared or finished. Phase two, which is brief, runs between branches.
 //
-// Only the adapter commits or refuses anything on this connection. The hooks ensure this, also for statements
-// that a program keeps after its branch is over.
+// Hooks ensure that only the adapter commits on this connection, even if the application keeps a prepared
+// statement after its branch has finished.
 //
-// Thread-safe, except for what a `turn` gives access to.
+// Thread-safe, except for the methods that require a `lease`.
 #pragma once
 
 #include <atomic>
@@ -45,13 +45,13 @@ class database {
   [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] const options& how() const { return how_; }
 
-  // The right to use the connection, as long as this object lives. Throws if it is not granted in time.
+  // Exclusive use of the connection for the lifetime of this object. The constructors throw on timeout.
   class turn {
    public:
-    // To begin work. Ends its wait early if `stop` is requested.
+    // Waits in the queue to begin work. Stops waiting if `stop` is requested.
     turn(database& of, line::place& as, clock::time_point until, const std::string& xid,
          const std::stop_token& stop);
-    // For anything else.
+    // Acquires the connection with priority, for the adapter's own operations.
     turn(database& of, clock::time_point until, const std::string& xid);
     ~turn() { of_.give_back(); }
     turn(const turn&) = delete;
@@ -63,19 +63,19 @@ class database {
     database& of_;
   };
 
-  // --- for whoever has the turn
+  // The following methods require a lease.
 
   [[nodiscard]] tables& known() { return tables_; }
   [[nodiscard]] bool foreign_keys() const { return foreign_keys_; }
-  // Runs `work` as work of the adapter, which may do everything.
+  // Runs `work` as the adapter, bypassing the authorizer and the hooks.
   template <class Work>
   auto as_vow(Work&& work) {
     const std::thread::id before = as_vow_.exchange(std::this_thread::get_id());
     const sdk::AtExit restore([&] { as_vow_ = before; });
     return work();
   }
-  // Permits the program's statements from now on, for that transaction. The keys that they touch are noted in
-  // `noting`, unless it is null.
+  // Allows the application's statements for transaction `xid`. Records the keys that they modify in `writes`,
+  // unless it is null.
   void begin_work(const std::string& xid, touched* noting) {
     is_at_work_ = true;
     noting_ = noting;
@@ -85,32 +85,33 @@ class database {
     if (noting != nullptr) branch_of_ = xid;
   }
 
-  // What a transaction asks of a row. No other writer is let in, so the row is locked already. Throws sql::failure
-  // if the request is at fault, and engine_error otherwise.
+  // Executes a row request. The row is implicitly locked, since there are no other writers. Throws
+  // sql::failure if the request is invalid, and engine_error for other failures.
   [[nodiscard]] bool ask(const row_request& about) const;
-  // Throws if the program has replaced a hook: then its changes may not all have been noted.
+  // Throws if the application has replaced a hook, since changes may then have gone unrecorded.
   void check_hooks(const std::string& xid);
 
-  // Why the last statement that was not authorized was refused.
+  // Returns the reason why the authorizer last rejected a statement.
   [[nodiscard]] const std::string& refusal() const { return refusal_; }
-  // Of the transaction that is at work, or was last.
+  // Returns the current or most recent transaction.
   [[nodiscard]] const std::string& xid() const { return xid_; }
 
-  // --- for whoever has not
+  // The following members do not require a lease.
 
-  // The one with this connection; null: none has it.
+  // Returns the database that owns `connection`, or null.
   [[nodiscard]] static const database* of(const sqlite3* connection);
-  // False in the child of a fork(), which must leave the connection alone.
+  // Returns false in a child process after fork(), which must not use the connection.
   [[nodiscard]] bool is_of_this_process() const { return ::getpid() == process_; }
 
-  // Whether a branch of that transaction is at work.
+  // Returns true if a branch of the transaction is active.
   [[nodiscard]] bool has_branch_of(const std::string& xid) {
     const std::lock_guard lock(mutex_);
     return branch_of_ == xid;
   }
-  // The line of those who want to begin work.
+  // Returns the queue of threads waiting to begin work.
   [[nodiscard]] line& waiting() { return waiting_; }
-  // The next one who begins work makes the table vow_fence first. There is one connection, and no branch may change the schema.
+  // Requests that the next writer create vow_fence first. This is deferred because there is only one
+  // connection and a branch must not change the schema.
   std::atomic<bool> wants_fence_table{false};
 
  private:
@@ -118,7 +119,7 @@ class database {
   void open();
   void set_up();
   void install_hooks();
-  // Returns what was given with the earlier ones.
+  // set_hooks() returns the user data of the previous preupdate and commit hooks.
   using hooks = std::pair<void*, void*>;
   hooks set_hooks();
   void close() noexcept;
@@ -138,26 +139,26 @@ class database {
   const options how_;
   const pid_t process_ = ::getpid();
   sqlite3* connection_ = nullptr;
-  std::unique_ptr<engine> engine_;  // of that connection
+  std::unique_ptr<engine> engine_;  // wraps connection_
   identity identity_{};
   bool claimed_ = false;
   bool has_hooks_ = false;
   bool foreign_keys_ = false;
 
   line waiting_;
-  std::mutex mutex_;       // guards what follows
-  std::string branch_of_;  // the transaction whose keys are noted; empty: none
+  std::mutex mutex_;       // guards active_xid_
+  std::string branch_of_;  // transaction of the active branch; empty if none
 
-  // Used only by whoever has the turn.
+  // Accessed only by the holder of the lease.
   tables tables_;
-  std::atomic<std::thread::id> as_vow_{};  // the thread that works as the adapter; none: the program works
+  std::atomic<std::thread::id> as_vow_{};  // the thread inside as_adapter(), if any
   bool is_at_work_ = false;
   touched* noting_ = nullptr;
   std::string refusal_;
   std::string xid_;
 };
 
-// A resource does not start if one of these finds something that blocks.
+// A resource fails to start if either of these returns an error finding.
 [[nodiscard]] std::vector<finding> check_library();
 [[nodiscard]] std::vector<finding> check_settings(engine& on);
 

@@ -42,7 +42,7 @@ std::uint64_t decoder::number() {
 
 value decoder::one() {
   value is{.type = raw(1).front()};
-  if (is.type < SQLITE_INTEGER || is.type > SQLITE_NULL) throw std::runtime_error("an unknown type");
+  if (is.type < SQLITE_INTEGER || is.type > SQLITE_NULL) throw std::runtime_error("unknown value type");
   if (is.type == SQLITE_INTEGER) is.integer = static_cast<std::int64_t>(number());
   if (is.type == SQLITE_FLOAT) is.real = std::bit_cast<double>(number());
   if (is.type == SQLITE_TEXT || is.type == SQLITE_BLOB) is.bytes = string();
@@ -56,7 +56,7 @@ row decoder::whole_row() {
 }
 
 std::string_view decoder::raw(std::uint64_t size) {
-  if (size > text_.size()) throw std::runtime_error("it ends too early");
+  if (size > text_.size()) throw std::runtime_error("the payload is truncated");
   const std::string_view is = text_.substr(0, size);
   text_.remove_prefix(size);
   return is;

@@ -1,12 +1,12 @@
-// How rows are encoded: in the payload of a prepared branch, and as keys of sets.
+// Binary encoding of rows, used in the payload of a prepared branch and for set keys.
 //
-//   number   8 bytes, least significant first
-//   string   its length as a number, its bytes
-//   value    one byte, SQLite's number for the type (1 integer, 2 real, 3 text, 4 blob, 5 null); then a
-//            number, the bits of the real as a number, a string, or nothing
-//   row      how many values as a number, the values
+//    number   8 bytes, little-endian
+//    string   length as a number, then the bytes
+//    value    1 byte for SQLite's type code (1 integer, 2 real, 3 text, 4 blob, 5 null), then a
+//             number, the bits of the real as a number, a string, or nothing
+//    row      value count as a number, then the values
 //
-// Other versions of the SDK read this format, so each change of it needs a new payload version (xa/row_images.h).
+// Other SDK versions read this format, so any change requires a new payload version (xa/row_images.h).
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ class encoder {
 
 [[nodiscard]] std::string encoded(const row& is);
 
-// Throws std::runtime_error if the text was not written by an encoder.
+// Reads the output of an encoder. Throws std::runtime_error on malformed input.
 class decoder {
  public:
   explicit decoder(std::string_view text) : text_(text) {}

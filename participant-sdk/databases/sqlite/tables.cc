@@ -5,7 +5,7 @@
 
 namespace vow::sqlite {
 
-// A branch changes vow_fence together with its work, so that table is treated as those of the program.
+// vow_fence counts as an application table, because branches update it with their work.
 bool is_ours(std::string_view name) {
   return name.size() >= 4 && api->strnicmp(name.data(), "vow_", 4) == 0 && name != "vow_fence";
 }
@@ -48,7 +48,7 @@ namespace {
 struct column {
   std::string name;
   std::string type;
-  int key_place = 0;  // from 1; 0: not in the primary key
+  int key_place = 0;  // 1-based position in the primary key, or 0
   bool is_virtual = false;
   bool is_generated = false;
 };
@@ -58,14 +58,14 @@ std::vector<column> columns_of(engine& database, const std::string& name) {
   statement asked(database, "SELECT name, type, pk, hidden FROM pragma_table_xinfo(?1, 'main') ORDER BY cid");
   asked.bind(1, name);
   while (asked.step()) {
-    const auto hidden = asked.integer(3);  // 2: generated when read, 3: when written
+    const auto hidden = asked.integer(3);  // 2: virtual generated column, 3: stored generated column
     all.push_back(
         {asked.text(0), asked.text(1), static_cast<int>(asked.integer(2)), hidden == 2, hidden >= 2});
   }
   return all;
 }
 
-// As SQLite decides it from the declared type.
+// Follows SQLite's rules for deriving affinity from the declared type.
 bool has_real_affinity(const column& of) {
   const auto has = [&](const char* part) { return api->strlike(part, of.type.c_str(), 0) == 0; };
   if (has("%INT%") || has("%CHAR%") || has("%CLOB%") || has("%TEXT%") || has("%BLOB%")) return false;
@@ -80,11 +80,11 @@ void find_rowid(table& into, const std::vector<column>& all) {
     into.key = {name};
     return;
   }
-  into.refusal = "its columns hide every name of the rowid";
+  into.refusal = "its columns shadow every alias of the rowid";
 }
 
-// SQLite's preupdate hook gives wrong values for some keys: it counts virtual columns although it should not,
-// and takes the affinity of a column from its place in the key instead of its place in the table.
+// SQLite's preupdate hook returns wrong values for some keys: it wrongly counts virtual columns, and takes a
+// column's affinity from its position in the key instead of in the table. Such tables are rejected.
 void find_primary_key(table& into, const std::vector<column>& all) {
   std::map<int, int> by_place;
   for (int i = 0; i < static_cast<int>(all.size()); ++i) {
@@ -99,7 +99,7 @@ void find_primary_key(table& into, const std::vector<column>& all) {
     last = std::max(last, number);
     const bool is_misread =
         place - 1 != number && has_real_affinity(all[static_cast<std::size_t>(place - 1)]);
-    if (is_misread) into.refusal = "its primary key comes after a column of real numbers";
+    if (is_misread) into.refusal = "its primary key comes after a REAL column";
   }
   for (int i = 0; i < last; ++i) virtual_before |= all[static_cast<std::size_t>(i)].is_virtual;
   if (virtual_before) into.refusal = "its primary key comes after a generated column";
@@ -177,7 +177,7 @@ void tables::add(engine& database, const std::string& name, const std::string& t
     table virtual_one;
     virtual_one.name = name;
     virtual_one.refusal =
-        type == "virtual" ? "it is virtual: its changes cannot be followed" : "it belongs to a virtual table";
+        type == "virtual" ? "it is virtual: its changes cannot be tracked" : "it belongs to a virtual table";
     by_name_.emplace(name, std::move(virtual_one));
   }
 }

@@ -1,5 +1,5 @@
-// The tables of a database as a branch sees them: which columns are kept, by which key a row is found again,
-// and in which tables changes cannot be followed.
+// Cached schema information: the columns to capture for each table, the key that identifies its rows, and
+// whether its changes can be tracked.
 #pragma once
 
 #include <cstdint>
@@ -13,41 +13,41 @@
 
 namespace vow::sqlite {
 
-// Whether a table, index or trigger in the user's database belongs to Vow, or to SQLite.
+// These return true if a table, index or trigger belongs to Vow or to SQLite, respectively.
 [[nodiscard]] bool is_ours(std::string_view name);
 [[nodiscard]] bool is_of_sqlite(std::string_view name);
 
 struct table {
   std::string name;
-  std::string sql;                   // that made it; if it changes, kept rows may no longer fit
-  std::vector<std::string> key;      // the rowid under a name that no column hides, or the primary key
-  std::vector<int> key_columns;      // their numbers, in a table WITHOUT ROWID; else empty
-  std::vector<std::string> columns;  // all that an insert may name: no generated ones, nor those of `key`
-  std::string refusal;               // why branches may not write to it; empty: they may
-  bool refers = false;               // to other tables, by foreign keys
-  std::size_t guards = 0;            // how many triggers of xa/guard_triggers.h it has
+  std::string sql;                   // CREATE statement; row images may not fit if it changes
+  std::vector<std::string> key;      // an unshadowed alias of the rowid, or the primary key
+  std::vector<int> key_columns;      // column indexes of the key if WITHOUT ROWID, else empty
+  std::vector<std::string> columns;  // insertable columns: neither generated nor part of `key`
+  std::string refusal;               // why branches cannot write to the table; empty if they can
+  bool refers = false;               // whether the table has foreign keys
+  std::size_t guards = 0;            // number of guard triggers (xa/guard_triggers.h)
 
-  // False for a virtual table, and for a part of such a table.
+  // Returns false for virtual tables and their shadow tables.
   [[nodiscard]] bool can_have_triggers() const { return !columns.empty() || !key.empty(); }
   [[nodiscard]] bool has_rowid() const { return key_columns.empty(); }
 
-  // All of a row that matters, its key first.
+  // Returns a SELECT of one row by key, with the key columns first.
   [[nodiscard]] std::string select() const;
   [[nodiscard]] std::string erase() const;
-  // Uses ABORT, whatever the table's constraints say about conflicts: nothing may be replaced silently.
+  // Returns an INSERT OR ABORT, so that the table's conflict clauses cannot silently replace a row.
   [[nodiscard]] std::string insert() const;
   [[nodiscard]] std::string by_key() const;
 };
 
 class tables {
  public:
-  // Reads the tables as they are now. Must not be called after changes of the schema that may still be rolled
-  // back: another change could then lead to the same schema version.
+  // Reloads the schema if its version has changed. Must not be called after uncommitted schema changes: after
+  // a rollback, a different change could reach the same version.
   void refresh(engine& database);
 
   [[nodiscard]] const table* find(const std::string& name) const;
   [[nodiscard]] bool is_view(const std::string& name) const { return views_.contains(name); }
-  // Whether writing a row can cause other changes or be refused: by triggers, foreign keys or checks.
+  // Returns true if any table has triggers, foreign keys or CHECK constraints.
   [[nodiscard]] bool has_rules() const { return has_rules_; }
   [[nodiscard]] const std::map<std::string, table>& all() const { return by_name_; }
 
@@ -58,7 +58,7 @@ class tables {
   std::map<std::string, table> by_name_;
   std::set<std::string> views_;
   bool has_rules_ = false;
-  std::int64_t seen_ = -1;  // the schema's version
+  std::int64_t seen_ = -1;  // schema version at the last refresh()
 };
 
 }  // namespace vow::sqlite

@@ -17,7 +17,7 @@ std::string key(sqlite3* database, const table& of, sqlite3_int64 rowid, read_fu
   for (const int column : of.key_columns) {
     sqlite3_value* is = nullptr;
     const int result = read(database, column, &is);
-    if (result != SQLITE_OK) throw std::runtime_error("a key of " + of.name + " cannot be read");
+    if (result != SQLITE_OK) throw std::runtime_error("cannot read a key of " + of.name);
     values.push_back(value::of(is));
   }
   return encoded(values);
@@ -30,7 +30,7 @@ void touched::note(sqlite3* database, int operation, const char* in, const char*
   try {
     if (std::string_view(in) != "main" || is_ours(name) || is_of_sqlite(name)) return;
     const table* of = tables_.find(name);
-    if (of == nullptr) throw std::runtime_error("the table " + std::string(name) + " is not known");
+    if (of == nullptr) throw std::runtime_error("the table " + std::string(name) + " is unknown");
     std::set<std::string>& into = keys_[name];
     if (operation != SQLITE_INSERT) {
       into.insert(key(database, *of, old_rowid, api->preupdate_old));

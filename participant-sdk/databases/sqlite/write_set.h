@@ -1,5 +1,5 @@
-// The keys of the rows that a branch has touched. They are collected while its statements run, with their
-// triggers and foreign key actions. If an update changes the key of a row, both keys are noted.
+// Keys of the rows that a branch modifies, including through triggers and foreign key actions. If an update
+// changes a row's key, both keys are recorded.
 #pragma once
 
 #include <exception>
@@ -14,12 +14,13 @@ namespace vow::sqlite {
 
 class touched {
  public:
-  // The encoded keys of each table. They are ordered, so that equal work is encoded equally.
+  // Encoded keys per table. Ordered, so that the encoding is deterministic.
   using keys = std::map<std::string, std::set<std::string>>;
 
   explicit touched(const tables& of) : tables_(of) {}
 
-  // Called by the preupdate hook. An exception is kept for taken(), since none may pass through SQLite.
+  // Records a change; called by the preupdate hook. Exceptions must not pass through SQLite, so
+  // recorded_keys() rethrows them.
   void note(sqlite3* database, int operation, const char* in, const char* name, sqlite3_int64 old_rowid,
             sqlite3_int64 new_rowid) noexcept;
   [[nodiscard]] const keys& taken() const;

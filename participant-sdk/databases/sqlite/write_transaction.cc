@@ -8,7 +8,7 @@
 namespace vow::sqlite {
 namespace {
 
-// SQLite cannot be told to give up a wait for another program. So it waits again and again for this long.
+// SQLite's busy wait cannot be interrupted, so it is done in slices of this length.
 constexpr std::int64_t at_once_ms = 20;
 
 }  // namespace
@@ -28,14 +28,14 @@ writing::writing(database& in, clock::time_point until, const std::string& xid, 
         undo();
         throw failures::not_prepared(xid, in.path(), why.what());
       }
-      holder = "another program, which writes to it";
+      holder = "another process that is writing to it";
     } catch (...) {
       undo();
       throw;
     }
     in.waiting().is_held(holder);
     if (holder.empty()) break;
-    undo();  // whoever ends that branch needs the connection
+    undo();  // phase two of that branch needs the connection
   }
   in.begin_work(xid, noting);
 }
@@ -57,11 +57,11 @@ std::string writing::try_to_begin(clock::time_point until, const look& first) {
     in_.wants_fence_table = false;
     return try_to_begin(until, first);
   }
-  in_.known().refresh(on());  // before `first` may make the table vow_branch
+  in_.known().refresh(on());  // before the callback can create vow_branch
   return first(on());
 }
 
-// SQLite checks deferred foreign keys at COMMIT, but a branch undoes its work before that when it prepares.
+// Checks deferred foreign keys, because prepare rolls back the work before SQLite would check them.
 void writing::finish_work(const std::string& xid) const {
   reset_statements(connection());
   in_.check_hooks(xid);

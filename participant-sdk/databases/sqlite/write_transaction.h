@@ -1,8 +1,8 @@
-// A write transaction of SQLite in which a program's statements run: that of a branch until prepare(), or the
-// local transaction of an action's step.
+// A SQLite write transaction that runs the application's statements: either a branch until prepare(), or the
+// local transaction of an action callback.
 //
-// It begins once no prepared branch holds the database. It uses BEGIN IMMEDIATE, since a transaction that
-// begins to write only later fails if another one has written in between.
+// It begins once no prepared branch holds the database. It uses BEGIN IMMEDIATE, because a deferred
+// transaction cannot upgrade to a writer if another has written in the meantime.
 #pragma once
 
 #include <functional>
@@ -18,29 +18,29 @@ namespace vow::sqlite {
 class writing {
  public:
   using clock = database::clock;
-  // The first thing that is done in the transaction. Returns who holds the database: the transaction must
-  // then wait and begin again. Returns an empty string if nobody does.
+  // Callback that runs first in the transaction. Returns a description of the branch that holds the database,
+  // in which case the transaction waits and restarts, or an empty string to proceed.
   using look = std::function<std::string(engine& on)>;
 
-  // Waits for the connection, and for the branch that holds the database, as long as `options` allow and
-  // never past `until`, and not after `stop` is requested. Touched keys are noted in `noting`, unless it is null.
+  // Waits for the connection and for the branch that holds the database, until options::lock_timeout expires,
+  // `until` passes or `stop` is requested. Records modified keys in `writes`, unless it is null.
   writing(database& in, clock::time_point until, const std::string& xid, const look& first, touched* noting,
           const std::stop_token& stop = {});
-  // What was not committed is undone.
+  // Rolls back unless committed.
   ~writing();
   writing(const writing&) = delete;
   writing& operator=(const writing&) = delete;
 
   [[nodiscard]] sqlite3* connection() const { return turn_->connection(); }
   [[nodiscard]] engine& on() const { return turn_->on(); }
-  // Ends the program's statements. Throws if they have left nothing that could be committed.
+  // Ends the application's statements. Throws if the transaction can no longer commit.
   void finish_work(const std::string& xid) const;
-  // Returns none if the transaction is committed, and SQLite's message if the outcome is unknown. Throws engine_error if it
-  // is certainly not committed.
+  // Returns nullopt on success, or SQLite's message if the outcome is unknown. Throws engine_error if the
+  // transaction definitely did not commit.
   [[nodiscard]] std::optional<std::string> commit() const;
 
  private:
-  // Returns who holds the database; empty if the transaction has begun.
+  // Returns a description of the database's holder, or an empty string if the transaction has begun.
   [[nodiscard]] std::string try_to_begin(clock::time_point until, const look& first);
   void undo() noexcept;
 

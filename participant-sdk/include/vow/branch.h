@@ -1,5 +1,5 @@
 /// @file
-/// One transaction's work in one database, as an adapter (database.h) provides it.
+/// Interface to one transaction's work in one database. Adapters (database.h) implement it.
 ///
 /// @verbatim
 ///            first statement            prepare()              commit(), rollback()
@@ -8,13 +8,13 @@
 ///                                └──────────────────────────────▶ (gone)
 /// @endverbatim
 ///
-/// What must hold:
-///   - prepare() returns `prepared` only when the work, under the preparation's name, would survive the loss
-///     of this process and a power failure of the database.
-///   - Only commit() and rollback() end a prepared branch. A timeout, a lost connection or a destructor does
-///     not.
-///   - Whoever knows the preparation's name can end the branch: another process too, once this one is gone.
-///   - commit() and rollback() return once the end is durable. If they throw, it may be durable or not.
+/// Implementations must guarantee the following:
+/// - prepare() returns `prepared` only when the work is stored under the preparation's name and would survive
+///   a crash of this process and a power failure of the database.
+/// - Only commit() and rollback() finish a prepared branch. A timeout, a lost connection or a destructor does
+///   not.
+/// - Any process can commit or roll back the branch by its name once this process has exited.
+/// - commit() and rollback() return once the outcome is durable. If they throw, it may or may not be durable.
 #pragma once
 
 #include <cstdint>
@@ -33,29 +33,29 @@
 
 namespace vow {
 
-/// Identifies one single attempt to prepare one branch.
+/// Identifier of one attempt to prepare a branch.
 struct VOW_EXPORT preparation {
-  std::string xid;          ///< of the transaction: 40 characters
-  std::string branch;       ///< 1 to 10 of [0-9a-z_-]; a repeated request uses the same name again
-  std::uint64_t nonce = 0;  ///< 40 bits that differ each time a branch is prepared
+  std::string xid;          ///< Transaction ID, 40 characters.
+  std::string branch;       ///< 1 to 10 characters of [0-9a-z_-]; a retried request reuses the name.
+  std::uint64_t nonce = 0;  ///< 40 bits that differ for each attempt to prepare the branch.
 
-  /// Its name in databases: "vow.<xid>.<branch>.<nonce>", at most 64 ASCII characters.
+  /// Returns the name used in databases: "vow.<xid>.<branch>.<nonce>", at most 64 ASCII characters.
   [[nodiscard]] std::string name() const;
-  /// Returns false if `name` is not the name() of any preparation.
+  /// Parses a result of name() into `out`. Returns false if `name` is malformed.
   [[nodiscard]] static bool parse(std::string_view name, preparation& into);
-  /// True if the branch is prepared as a row of vow_branch (record.h), not as a prepared transaction.
+  /// Returns true if the branch is stored as a row of vow_branch (record.h) instead of being prepared.
   [[nodiscard]] bool is_recorded() const { return branch.starts_with('-'); }
-  /// Then it is no branch of the transaction, but a step of a saga that began with it: "-0_12".
+  /// Returns true if this identifies a step of a saga that the transaction started, such as "-0_12".
   [[nodiscard]] bool is_saga_step() const { return is_recorded() && branch.find('_') != std::string::npos; }
 
   /// Compares all fields.
   bool operator==(const preparation&) const = default;
 };
 
-/// The branch was prepared before, by an earlier request for it: its work must not be done again.
+/// Error thrown when an earlier request has already prepared the branch. The work must not be repeated.
 class VOW_EXPORT already_prepared : public error {
  public:
-  /// Constructs the error for the earlier preparation `which`.
+  /// Constructs the error for the earlier preparation `existing`.
   already_prepared(facts about, preparation which) : error(std::move(about)), which_(std::move(which)) {}
   /// Returns the earlier preparation.
   [[nodiscard]] const preparation& which() const noexcept { return which_; }
@@ -64,53 +64,52 @@ class VOW_EXPORT already_prepared : public error {
   preparation which_;
 };
 
-/// The answer of a branch that is asked to prepare. A branch that cannot prepare throws instead.
+/// Result of branch::prepare(). A branch that cannot prepare throws instead.
 enum class ballot : std::uint8_t {
   prepared,
-  /// The branch has written and locked nothing, so there was nothing to prepare. It is over.
+  /// The branch wrote and locked nothing. It is finished and needs no phase two.
   read_only,
 };
 
-/// One transaction's work on one resource, in this process. The transaction owns it; one thread uses it at a
-/// time.
+/// One transaction's work on one resource in this process. Owned by the transaction. Not thread-safe.
 class VOW_EXPORT branch {
  public:
   branch() = default;
   branch(const branch&) = delete;
   branch& operator=(const branch&) = delete;
-  /// The work of a branch that is not prepared is lost. A prepared branch stays prepared. Does not wait for
-  /// the network.
+  /// Discards unprepared work; a prepared branch stays prepared. Does not block on the network.
   virtual ~branch() = default;
 
-  /// What the program works with until the branch is prepared or ends: a pointer to the driver's own object.
+  /// Returns the driver object that the application uses until the branch is prepared or finished.
   [[nodiscard]] virtual void* handle() { return nullptr; }
-  /// The session that runs the program's statements, as database::waiting() knows it. 0: it never waits for locks.
+  /// Returns the ID of the session that runs the application's statements, for database::blocked_sessions().
+  /// Returns 0 to exclude the branch from deadlock detection.
   [[nodiscard]] virtual std::int64_t session_number() const { return 0; }
-  /// Does what a transaction asks of a row. False: there is no such row, or it has another version. Throws sql::failure
-  /// with what the database said, or misuse if this kind of database has no rows. What is locked so stays locked until
-  /// the transaction has ended, also if the branch has changed nothing.
+  /// Locks a row, or checks or advances its version. Returns false if the row is missing or has a different
+  /// version. Throws sql::failure on a database error, or misuse if the database does not support rows. Locks
+  /// must be held until the transaction finishes, even if the branch changes nothing.
   [[nodiscard]] virtual bool ask(const row_request& about);
-  /// Throws if the branch cannot be prepared. Then nothing is left of its work.
+  /// Prepares the branch. Throws if that fails; the work is then rolled back, by recovery if necessary.
   [[nodiscard]] virtual ballot prepare() = 0;
-  /// After prepare(): its name, if the adapter has chosen another nonce than the one that it was begun with.
+  /// Returns the ID under which prepare() stored the branch. The adapter may change the nonce.
   [[nodiscard]] virtual preparation prepared_as(const preparation& begun_as) const { return begun_as; }
-  /// For a branch that is the only one of its transaction and is not prepared: whether it can commit without
-  /// prepare() and without the coordinator. commit_alone() does so, and leaves a record under that name. It throws
-  /// outcome_unknown if the outcome is not certain, and any other exception if nothing is left of the work.
+  /// Returns true if the branch supports commit_one_phase(). Called only for an unprepared branch that is the
+  /// sole branch of its transaction.
   [[nodiscard]] virtual bool can_commit_alone() const { return false; }
-  /// Commits in one phase; see can_commit_alone().
+  /// Commits without prepare() or the coordinator, and records the commit under `record_id`. Throws
+  /// outcome_unknown if the outcome is uncertain. Any other exception means that the work was rolled back.
   virtual void commit_alone(const preparation& recorded_as);
-  /// Commits a prepared branch. May be called again after it threw.
+  /// Commits a prepared branch. May be retried after an exception.
   virtual void commit() = 0;
-  /// Rolls back a branch, whether it is prepared or not. May be called again after it threw.
+  /// Rolls back the branch, whether or not it is prepared. May be retried after an exception.
   virtual void rollback() = 0;
-  /// Whether the same work may succeed in a new transaction after it threw this exception: a deadlock, or a
-  /// lock that was not granted in time.
+  /// Returns true if work that threw this exception may succeed in a new transaction, as after a deadlock or
+  /// a lock timeout.
   [[nodiscard]] virtual bool is_transient(const std::exception&) const { return false; }
 
-  /// Keeps what the branch uses until it is destroyed: a transaction that is dropped may end after its resource.
+  /// Keeps `object` alive as long as the branch, because an abandoned transaction may outlive its resource.
   void keep(std::shared_ptr<const void> what) { kept_ = std::move(what); }
-  /// The SDK's own: who wants to be told, once, how the branch has ended. None: it had only read.
+  /// Internal callback, invoked once with the branch's outcome, or with nullopt if it was read-only.
   /// @private
   using end_call = std::function<void(std::optional<bool> is_committed)>;
   /// @private

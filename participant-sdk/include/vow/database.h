@@ -1,5 +1,5 @@
 /// @file
-/// The interface that an adapter for a kind of database provides; postgres.h, mysql.h and sqlite.h do.
+/// Interface implemented by database adapters, such as postgres.h, mysql.h and sqlite.h.
 #pragma once
 
 #include <chrono>
@@ -17,18 +17,19 @@
 
 namespace vow {
 
-/// How a branch begins.
+/// Parameters of database::begin().
 struct beginning {
-  preparation as;
-  std::chrono::steady_clock::time_point deadline;  ///< of its transaction
-  /// Whether an earlier request for the same branch may have come, here or to another process. If it did, begin()
-  /// throws already_prepared, or an error that says so.
+  preparation as;                                  ///< ID of the new branch.
+  std::chrono::steady_clock::time_point deadline;  ///< Deadline of the transaction.
+  /// Whether this may be a retry of a request that any process has already received. For a duplicate, begin()
+  /// throws already_prepared, or a retryable error if the first request is still running.
   bool may_be_repeated = false;
-  /// Ends a wait for a connection, or for the database as a whole, with any exception: the transaction gives way.
+  /// Signaled when the transaction is chosen as a deadlock victim. begin() must then stop waiting for a
+  /// connection or for the database, and may throw any exception.
   std::stop_token gives_way{};
 };
 
-/// One database, as this process sees it. Thread-safe. It outlives its branches.
+/// A database as used by this process. Thread-safe. Outlives its branches.
 class VOW_EXPORT database {
  public:
   database() = default;
@@ -36,44 +37,43 @@ class VOW_EXPORT database {
   database& operator=(const database&) = delete;
   virtual ~database() = default;
 
-  /// Begins a branch: whoever works in it sees its own changes, and nobody else does until the commit.
+  /// Begins a branch. Its changes are invisible to other transactions until it commits.
   [[nodiscard]] virtual std::unique_ptr<branch> begin(const beginning& how) = 0;
 
-  /// Commits what is prepared under that name. Called when this process has no branch object for it. Returns
-  /// once the commit is durable, also if it was durable before. Throws if it cannot commit now, or if the
-  /// result is not certain.
+  /// Commits a prepared branch for which this process has no branch object. Idempotent. Returns once the
+  /// commit is durable. Throws if the commit fails or its outcome is unknown.
   virtual void commit_prepared(const preparation& which) = 0;
-  /// Likewise, but rolls back. Does not throw if nothing is prepared under that name.
+  /// Rolls back a prepared branch; see commit_prepared(). Does not throw if no such branch is prepared.
   virtual void rollback_prepared(const preparation& which) = 0;
 
-  /// What any process has prepared in the database under Vow's names, and how long ago.
+  /// A branch that is prepared in the database, and the time since it was prepared.
   struct found {
     preparation which;
     std::chrono::milliseconds age{0};
   };
   /// Lists the branches that any process has prepared in this database.
   [[nodiscard]] virtual std::vector<found> list_prepared() = 0;
-  /// Runs `task` while no other instance, in any process, runs one on the same database. Returns false if
-  /// another one is running now; then `task` does not run at all.
+  /// Runs `task` under a lock that excludes all other callers on this database, in any process. Returns false
+  /// without running `task` if the lock is taken.
   virtual bool alone(const std::function<void()>& task) = 0;
-  /// The table where its actions are recorded. Null: there is none, so there are no actions.
+  /// Returns the store for the vow_branch table, or null if the adapter does not support actions.
   [[nodiscard]] virtual record::book* records() { return nullptr; }
-  /// Makes the table vow_fence (resource::fence()) unless it is there, and returns its name for a row_request.
+  /// Creates the vow_fence table (see resource::fence()) if it is missing. Returns its name.
   [[nodiscard]] virtual std::string make_fence_table();
 
-  // --- for transactions in several databases, which may wait for each other: no database sees that
 
-  /// Which of these sessions (branch::session_number()) have waited for another transaction's lock for `at_least` so long.
+  /// Returns those of `sessions` (see branch::session_id()) that have waited at least `min_wait` for another
+  /// transaction's lock. Used to detect deadlocks that span databases, which no single database can see.
   [[nodiscard]] virtual std::vector<std::int64_t> waiting(const std::vector<std::int64_t>& sessions,
                                                           std::chrono::milliseconds at_least) {
     (void)sessions;
     (void)at_least;
     return {};
   }
-  /// Makes the statement fail that the session runs now, if it runs one.
+  /// Cancels the statement that the session is running, if any.
   virtual void interrupt(std::int64_t session) { (void)session; }
 
-  /// What doctor() reports about it.
+  /// Returns the findings that doctor() reports for this database.
   [[nodiscard]] virtual std::vector<finding> examine() { return {}; }
 };
 

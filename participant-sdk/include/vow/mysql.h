@@ -1,6 +1,5 @@
 /// @file
-/// MariaDB and MySQL as participants (XA): work in them commits with the rest of the transaction, or not at
-/// all.
+/// Adapter for MariaDB and MySQL. Each branch is an XA transaction.
 ///
 /// @code
 /// vow::mysql::resource payments{client, "payments-db",
@@ -8,15 +7,16 @@
 ///                                                       .database = "shop"})};
 /// client.run("pay", [&](vow::tx& tx) {
 ///   MYSQL* db = payments.enlist(tx);
-///   vow::mysql::run(db, "UPDATE accounts SET ..."); // or with mysql_query() and its like
+///   vow::mysql::run(db, "UPDATE accounts SET ..."); // or use the C API
 /// });
 /// @endcode
 ///
-/// The server refuses changes of tables, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and their like in a branch. Tables of
-/// engines other than InnoDB take no part: what is written to them stays. `vow doctor` reports them.
+/// The server rejects DDL, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and similar statements in a branch. Only
+/// InnoDB tables are transactional: writes to other tables are never rolled back. `vow doctor` reports such
+/// tables.
 ///
-/// The steps of an action run in local transactions of their own. All work runs in READ COMMITTED, unless the options say
-/// otherwise.
+/// Branches run at options::isolation, READ COMMITTED by default. The callbacks of an action run in separate
+/// local transactions, always at READ COMMITTED.
 #pragma once
 
 #include <chrono>
@@ -37,16 +37,17 @@
 
 namespace vow::mysql {
 
-/// An open connection, for Vow.
+/// An open connection that the application passes to Vow.
 class handle {
  public:
-  /// Vow closes it.
+  /// Takes ownership of the connection.
   handle(MYSQL* own) : is_(own, [](MYSQL* one) { ::mysql_close(one); }) {}
-  /// From a pool of the program's own (options::keep_connections), to which the deleter returns it. Vow breaks off a
-  /// connection that is in no state to be used again, so that pool has to look, by mysql_ping() for instance.
+  /// Borrows a connection from the application's pool (see options::keep_connections); the deleter returns
+  /// it. Vow shuts down the socket of a connection that is unfit for reuse, so the pool must validate
+  /// connections, for example with mysql_ping().
   handle(std::shared_ptr<MYSQL> lent) : is_(std::move(lent)), is_lent_(true) {}
 
-  /// False: it was made of a null pointer.
+  /// Returns false if constructed from a null pointer.
   [[nodiscard]] bool is_open() const { return is_ != nullptr; }
 
  private:
@@ -55,7 +56,7 @@ class handle {
   bool is_lent_ = false;
 };
 
-/// A connection of the client library, as the SDK uses it.
+/// Implementation of sql::connection for the MariaDB and MySQL C API.
 class connection final : public sql::connection {
  public:
   /// Wraps the connection and disables automatic reconnection on it.
@@ -78,7 +79,7 @@ class connection final : public sql::connection {
 
   sql::answer run(const std::string& sql) override { return answer_to(handle_, sql); }
   void* begin_work() override { return handle_; }
-  /// The program's work may have thrown anything, so the server's last error on the connection tells.
+  /// Returns the connection's last error, since the C API throws no exceptions of its own.
   [[nodiscard]] sql::problem problem_of(const std::exception&) const override { return problem_on(handle_); }
   [[nodiscard]] std::int64_t number() const override {
     return static_cast<std::int64_t>(::mysql_thread_id(handle_));
@@ -111,7 +112,7 @@ class connection final : public sql::connection {
     }
     return all;
   }
-  /// The last error on a connection.
+  /// Returns the last error on a connection.
   [[nodiscard]] static sql::problem problem_on(MYSQL* on) {
     return {::mysql_sqlstate(on), ::mysql_errno(on), ::mysql_error(on)};
   }
@@ -119,27 +120,27 @@ class connection final : public sql::connection {
  private:
   handle on_;
   MYSQL* const handle_;
-  char reconnects_ = 0;  // as the program wanted it
+  char reconnects_ = 0;  // the application's original setting
 };
 
-/// For programs that need no other settings.
+/// Basic connection settings for connect_to().
 struct parameters {
   std::string host = "127.0.0.1";
   std::uint16_t port = 3306;
-  std::string socket;  ///< a path, instead of host and port
+  std::string socket;  ///< Unix socket path; overrides host and port.
   std::string user;
   std::string password;
   std::string database;
   std::chrono::seconds connect_timeout{5};
-  /// How long any statement may take, XA COMMIT too. After that the connection is given up.
+  /// Timeout for any statement, including XA COMMIT. The connection is closed when it expires.
   std::chrono::seconds statement_timeout{60};
 };
 
-/// Returns an open connection. Throws if it cannot connect. Called on several threads. What it has set in the session holds
-/// in every branch: time zone, SQL mode, character set, and the checks of keys.
+/// Function that returns an open connection or throws. Must be thread-safe. The time zone, SQL mode,
+/// character set and key checks that it sets apply to every branch.
 using connector = std::function<handle()>;
 
-/// Connects by these parameters.
+/// Returns a connect function that uses the given settings.
 [[nodiscard]] inline std::function<MYSQL*()> connect_to(parameters where) {
   return [where = std::move(where)] {
     std::unique_ptr<MYSQL, void (*)(MYSQL*)> handle(::mysql_init(nullptr), ::mysql_close);
@@ -164,9 +165,10 @@ using connector = std::function<handle()>;
   };
 }
 
-/// The same function, as the SDK takes it.
+/// Adapts a connect function for open().
 [[nodiscard]] inline sql::connect_function connections(connector connect) {
-  static const int ready = ::mysql_library_init(0, nullptr, nullptr);  // once, before threads use it
+  // Must run once, before any thread connects.
+  static const int ready = ::mysql_library_init(0, nullptr, nullptr);
   (void)ready;
   return [connect = std::move(connect)]() -> std::unique_ptr<sql::connection> {
     handle on = connect();
@@ -174,17 +176,18 @@ using connector = std::function<handle()>;
   };
 }
 
-/// Thread-safe; the connections it hands out are not. Do not close them.
+/// A MariaDB or MySQL database. Thread-safe, but the connections that enlist() returns are not. Do not close
+/// them.
 class resource final : public resource_of<MYSQL*> {
  public:
-  /// Throws if the database cannot be reached, or cannot be used as it is set up: `vow doctor` says more.
+  /// Connects to the database. Throws if it is unreachable or misconfigured; run `vow doctor` for details.
   resource(client& of, std::string name, connector connect, options with = {})
       : resource_of(of, std::move(name), open(connections(std::move(connect)), std::move(with))) {}
 };
 
-using rows = std::vector<std::vector<std::string>>;  ///< NULL is empty
+using rows = std::vector<std::vector<std::string>>;  ///< Result rows. NULL is returned as an empty string.
 
-/// Runs a statement and returns all its rows at once. Throws a vow::error.
+/// Runs a statement and returns all its rows. Throws vow::error.
 inline rows run(MYSQL* on, const std::string& sql) {
   rows all;
   try {

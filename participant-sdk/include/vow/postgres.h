@@ -1,5 +1,5 @@
 /// @file
-/// PostgreSQL as a participant: work in it is prepared by the database itself.
+/// Adapter for PostgreSQL. Each branch is a prepared transaction (PREPARE TRANSACTION).
 ///
 /// @code
 /// vow::postgres::resource orders{client, "orders-db",
@@ -10,11 +10,12 @@
 /// });
 /// @endcode
 ///
-/// The server needs max_prepared_transactions, at least as large as max_connections.
+/// Set max_prepared_transactions on the server to at least max_connections.
 ///
-/// Work in a branch may not end the database transaction, nor use temporary tables, NOTIFY, LISTEN or cursors
-/// WITH HOLD. What cannot be prepared so is rolled back, and the error says why. Work that writes and locks
-/// nothing is rolled back at once, and a NOTIFY in it is lost. Advisory locks of the session end with the branch.
+/// A branch must not end its database transaction, or use temporary tables, NOTIFY, LISTEN or cursors WITH
+/// HOLD. A branch that cannot be prepared is rolled back with an error that gives the cause. A branch that
+/// writes and locks nothing is finished without being prepared, and a NOTIFY in it may be lost. Session-level
+/// advisory locks are released when the branch is prepared or finished.
 #pragma once
 
 #include <cstdint>
@@ -33,13 +34,14 @@
 
 namespace vow::postgres {
 
-/// Opens a connection. Called on any thread, also on several at once. What it has set in the session holds in every branch.
-/// It may also take the connection from a pool of the program's own (options::keep_connections), to which the pointer's
-/// deleter returns it. Vow closes a connection that is in no state to be used again, so that pool has to look.
+/// Function that opens a connection. Must be thread-safe. Session settings that it makes apply to every
+/// branch. It may borrow the connection from the application's pool (see options::keep_connections), in which
+/// case the deleter returns it. Vow closes a connection that is unfit for reuse, so the pool must validate
+/// connections.
 using connect_function = std::function<std::shared_ptr<pqxx::connection>()>;
 
-/// A branch's work, which Vow begins and ends. Functions take it that take any transaction, and so do subtransactions
-/// and large objects.
+/// The libpqxx transaction of a branch. Vow begins and finishes it. It can be used wherever a
+/// pqxx::dbtransaction is expected, including subtransactions and large objects.
 class work final : public pqxx::dbtransaction {
  public:
 #if PQXX_VERSION_MAJOR < 7
@@ -58,12 +60,12 @@ class work final : public pqxx::dbtransaction {
   pqxx::result do_exec(const char sql[]) override { return direct_exec(sql); }
 #endif
   void do_commit() override {
-    throw pqxx::usage_error("Vow commits this work with the rest of its transaction: call no commit() on it");
+    throw pqxx::usage_error("commit() is not allowed on a branch: Vow commits it with the transaction");
   }
   void do_abort() override {}
 };
 
-/// A connection of libpqxx, version 6.4 or later, as the SDK uses it.
+/// Implementation of sql::connection for libpqxx 6.4 or later.
 class connection final : public sql::connection {
  public:
   /// Wraps the connection and disables automatic reconnection on it.
@@ -102,7 +104,7 @@ class connection final : public sql::connection {
   }
 
  private:
-  // Those of libpqxx 6 do so by themselves.
+  // libpqxx 6 reconnects automatically by default.
   void may_reconnect([[maybe_unused]] bool may) {
 #if PQXX_VERSION_MAJOR < 7
 #pragma GCC diagnostic push
@@ -124,7 +126,7 @@ class connection final : public sql::connection {
   [[nodiscard]] static std::string sqlstate_of(const std::exception& thrown) {
     const auto* said = dynamic_cast<const pqxx::sql_error*>(&thrown);
     if (said != nullptr && !said->sqlstate().empty()) return said->sqlstate();
-    // libpqxx 6 does not give it for all errors with a type of their own; some are not even a sql_error.
+    // libpqxx 6 omits the SQLSTATE for some exception types, and some do not derive from sql_error.
     const auto is = [&]<class Type>(const Type*) { return dynamic_cast<const Type*>(&thrown) != nullptr; };
     if (is(static_cast<const pqxx::deadlock_detected*>(nullptr))) return "40P01";
     if (is(static_cast<const pqxx::serialization_failure*>(nullptr))) return "40001";
@@ -142,19 +144,19 @@ class connection final : public sql::connection {
   std::optional<work> work_;
 };
 
-/// The same function, as the SDK takes it.
+/// Adapts a connect function for open().
 [[nodiscard]] inline sql::connect_function connections(connect_function connect) {
   return [connect = std::move(connect)] {
     auto on = connect();
-    if (on == nullptr) throw pqxx::broken_connection("the function that connects returned nothing");
+    if (on == nullptr) throw pqxx::broken_connection("the connect function returned null");
     return std::make_unique<connection>(std::move(on));
   };
 }
 
-/// Thread-safe; what enlist() returns belongs to the thread that works in the transaction.
+/// A PostgreSQL database. Thread-safe, but the object that enlist() returns is not.
 class resource final : public resource_of<pqxx::dbtransaction&> {
  public:
-  /// Throws if the database cannot keep branches prepared: `vow doctor` says more.
+  /// Connects to the database. Throws if it is unreachable or misconfigured; run `vow doctor` for details.
   resource(client& of, std::string name, connect_function connect, options how = {})
       : resource_of(of, std::move(name), open(connections(std::move(connect)), std::move(how))) {}
 };

@@ -1,7 +1,7 @@
 /// @file
-/// A connection to a database server, as the SDK uses it. postgres.h and mysql.h implement it with the user's driver;
-/// nothing else of the SDK calls one. With another driver, derive from `connection`, and give
-/// postgres::open() or mysql::open() a function that makes it.
+/// Driver-independent interface to a database connection. postgres.h and mysql.h implement it with the
+/// application's driver; the SDK library calls no driver directly. To use another driver, derive from
+/// `connection` and pass a factory to postgres::open() or mysql::open().
 #pragma once
 
 #include <cstdint>
@@ -18,38 +18,39 @@
 
 namespace vow::sql {
 
-/// How a branch's work in its database is kept apart from that of others.
+/// Isolation level of a branch in its database.
 enum class isolation : std::uint8_t { as_the_server_has_it, read_committed, repeatable_read, serializable };
 
-/// What a statement returned. A value that is NULL is none.
+/// Result of a statement. NULL values are nullopt.
 struct answer {
   std::vector<std::vector<std::optional<std::string>>> rows;
-  std::uint64_t changed = 0;      ///< how many rows it has changed
-  std::uint64_t inserted_id = 0;  ///< MySQL's LAST_INSERT_ID; other databases: 0
+  std::uint64_t changed = 0;      ///< Number of rows changed.
+  std::uint64_t inserted_id = 0;  ///< MySQL's LAST_INSERT_ID; 0 in other databases.
 };
 
-/// What a database said against a statement.
+/// Error reported by a database or its driver.
 struct problem {
-  std::string sqlstate;          ///< empty: the driver does not tell
-  unsigned number = 0;           ///< the database's own number; 0: it has none
-  std::string words;             ///< its message
-  bool connection_lost = false;  ///< the statement may have taken effect or not; the connection is unusable
+  std::string sqlstate;          ///< Empty if the driver does not provide it.
+  unsigned number = 0;           ///< Vendor error code, or 0 if there is none.
+  std::string words;             ///< Error message.
+  bool connection_lost = false;  ///< The connection is unusable; the statement may have taken effect.
 };
 
-/// Thrown for a statement that failed.
+/// Exception thrown when a statement fails.
 class VOW_EXPORT failure : public std::runtime_error {
  public:
-  /// Its text is that of the database.
+  /// Constructs an exception whose what() is the database's message.
   explicit failure(problem about) : runtime_error(about.words), about_(std::move(about)) {}
-  /// What the database said.
+  /// Returns the database's error.
   [[nodiscard]] const problem& about() const noexcept { return about_; }
 
  private:
   problem about_;
 };
 
-/// Closes the connection when it is destroyed, unless it was handed back. One thread uses it at a time. It must never
-/// reconnect by itself: the next statements would run outside of their transaction, and each would be committed alone.
+/// A connection to a database server. Not thread-safe. The destructor closes it unless release_to_pool() was
+/// called. It must never reconnect automatically: later statements would run outside their transaction and be
+/// autocommitted.
 class VOW_EXPORT connection {
  public:
   connection() = default;
@@ -57,27 +58,27 @@ class VOW_EXPORT connection {
   connection& operator=(const connection&) = delete;
   virtual ~connection() = default;
 
-  /// Runs a statement; several, with semicolons between, if the database takes them. Returns the answer to the
-  /// last one. Throws failure.
+  /// Runs a statement, or several separated by semicolons if the database allows that, and returns the last
+  /// result. Throws `failure`.
   virtual answer run(const std::string& sql) = 0;
-  /// What the program works with: a pointer to the driver's own object. It is used until end_work().
+  /// Returns a pointer to the driver object that the application uses. It is valid until end_work().
   virtual void* begin_work() = 0;
   /// Invalidates the pointer that begin_work() returned.
   virtual void end_work() {}
-  /// What the database said, if the program's work threw this.
+  /// Returns the database error behind an exception that the application's work threw.
   [[nodiscard]] virtual problem problem_of(const std::exception& thrown) const = 0;
-  /// By which the server named the session in its greeting.
+  /// Returns the session ID that the server sent in its handshake.
   [[nodiscard]] virtual std::int64_t number() const = 0;
-  /// Makes the session as new, if the driver has a function for that. False: it has none, or the function failed.
+  /// Resets the session state. Returns false if the reset fails or the driver does not support it.
   virtual bool reset() { return false; }
-  /// The last call, if the session is as it was when the connect function returned it: then a pool of the program's own may
-  /// use the connection again.
+  /// Releases the connection for reuse by the application's pool. Called last, and only if the session is in
+  /// the state in which the connect function returned it.
   virtual void hand_back() {}
-  /// Whether the last statement is known to have changed rows, without asking the server.
+  /// Returns true if the last statement is known to have changed rows. Does not query the server.
   [[nodiscard]] virtual bool has_just_changed_rows() const { return false; }
 };
 
-/// Opens a connection, or takes one from a pool; never null. Called on any thread, also on several at once.
+/// Function that opens a connection or takes one from a pool. Must be thread-safe and must not return null.
 using connect_function = std::function<std::unique_ptr<connection>()>;
 
 }  // namespace vow::sql

@@ -1,6 +1,6 @@
 /// @file
-/// SQLite databases as participants. Needs SQLite 3.37 or later, compiled with SQLITE_ENABLE_PREUPDATE_HOOK,
-/// as Debian's is.
+/// Adapter for SQLite. Requires SQLite 3.37 or later compiled with SQLITE_ENABLE_PREUPDATE_HOOK, such as
+/// Debian's.
 ///
 /// @code
 /// vow::sqlite::resource accounts{client, "accounts", "/var/lib/shop/accounts.db"};
@@ -9,11 +9,12 @@
 /// });
 /// @endcode
 ///
-/// Statements may read everything, and write rows of ordinary tables in the main database. All else is refused:
-/// changes of the schema, other databases, virtual tables, the transaction itself, and settings that are written to
-/// the file.
+/// A branch may read anything and write rows of ordinary tables in the main database. All other statements
+/// are rejected: schema changes, writes to other databases or virtual tables, transaction control, and
+/// pragmas that change settings.
 ///
-/// From enlist() until the end of its transaction, a branch locks out all other writers of the database. Readers see the old rows until then.
+/// From enlist() until its transaction finishes, a branch blocks all other writers of the database. Readers
+/// see the old rows until the commit.
 #pragma once
 
 #include <memory>
@@ -26,15 +27,16 @@
 
 namespace vow::sqlite {
 
-/// One database file. A process needs one resource for each file. Thread-safe. Do not close what enlist() returns.
+/// A SQLite database file. A process may have only one resource per file. Thread-safe. Do not close the
+/// connection that enlist() returns.
 class resource final : public resource_of<sqlite3*> {
  public:
   /// Opens the database file at `path`.
   resource(client& of, std::string name, std::string path, options how = {})
       : resource_of(of, std::move(name), open(linked, std::move(path), std::move(how))) {}
-  /// On a connection that the program has already, such as that of a SQLiteCpp database. Until the resource is gone, it is
-  /// for branches alone: after enlist(), the program works with it as ever. It may have no authorizer, which would be
-  /// replaced.
+  /// Uses an existing connection, such as that of a SQLiteCpp database. While the resource exists, the
+  /// application may use the connection only after enlist(). The connection must have no preupdate or commit
+  /// hook, and any authorizer on it is replaced.
   resource(client& of, std::string name, std::shared_ptr<sqlite3> on, options how = {})
       : resource(of, std::move(name), path_of(on.get()), with(on, std::move(how))) {}
 
@@ -49,7 +51,7 @@ class resource final : public resource_of<sqlite3*> {
   }
 };
 
-/// Like sqlite3_exec(), but throws, and says why a statement was refused.
+/// Runs statements like sqlite3_exec(). Throws vow::error, with the reason for any rejection.
 inline void run(sqlite3* on, const std::string& sql) {
   const int result = sqlite3_exec(on, sql.c_str(), nullptr, nullptr, nullptr);
   if (result == SQLITE_OK) return;

@@ -90,7 +90,7 @@ TEST(Audit, EffectsThatAreNotTheOutcomeDisagree) {
 TEST(Audit, OfWorkThatWasAllOfItsTransactionTheCoordinatorKnowsNothing) {
   for (const Outcome outcome : {Outcome::open, Outcome::rolled_back}) {
     LookedAt one = with_ended(prepared_in(1), true, outcome);
-    one.ended[0].kept_as = "alone";
+    one.ended[0].kept_as = "onephase";
     EXPECT_THAT(judged({one}), IsEmpty());
   }
 }

@@ -14,7 +14,7 @@ namespace {
 
 class record_rows final : public record::rows {
  public:
-  // `is_held`: whether a branch of the same transaction holds the database.
+  // `is_held` is true if a branch of the same transaction holds the database.
   record_rows(database& in, engine& on, bool is_held) : in_(in), on_(on), is_held_(is_held) {}
 
   bool add(const record::row& one) override {
@@ -33,7 +33,7 @@ class record_rows final : public record::rows {
   bool ask(const row_request& about) override { return in_.ask(about); }
 
  private:
-  // A function of the program would run beside that branch.
+  // Returns true if an application callback would run while that branch holds the database.
   [[nodiscard]] bool would_work(const record::row& one) const {
     return is_held_ && one.kind == record::kind::tcc && one.state == record::state::prepared;
   }
@@ -43,9 +43,9 @@ class record_rows final : public record::rows {
   const bool is_held_;
 };
 
-constexpr const char* not_used = "the table vow_branch could not be used";
+constexpr const char* not_used = "cannot access the table vow_branch";
 
-// SQLite tells the work that a statement is not permitted, but not why.
+// Runs the work, and adds the reason for a rejected statement, which SQLite's error omits.
 void run(const database& in, const record::book::transaction& work, sqlite3* on, record_rows& table,
          const preparation& as) {
   try {
@@ -72,7 +72,7 @@ void record_book::make() {
 }
 
 void record_book::transact(const preparation& as, const transaction& work) {
-  // A step of a saga comes when its transaction is committed. So it waits for that branch, as for those of others.
+  // A saga step runs after its transaction has committed, so it can wait for that branch too.
   const bool is_step = as.is_saga_step();
   if (!is_step && in_.has_branch_of(as.xid)) throw failures::own_branch_in_the_way(as, in_.path());
   try {

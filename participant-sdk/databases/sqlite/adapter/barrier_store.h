@@ -1,10 +1,12 @@
-// The table vow_branch in SQLite, and local transactions that write it together with a program's work.
+// Implementation of record::store for SQLite: local transactions that update vow_branch atomically with the
+// application's work.
 //
-// The work may only do what branches may do (authorizer.h), although more would be possible here. Both use
-// the same connection, so a program can compile a statement in one and run it again in the other.
+// The work has the same restrictions as a branch (authorizer.h). Both use one connection, so the application
+// could otherwise compile a statement here and run it in a branch.
 //
-// The work waits for a prepared branch of another transaction, as branches do. Waiting for one of the same
-// transaction would be in vain: rows of vow_branch may be written beside it, but no work may be done.
+// Like a branch, the work waits for a prepared branch of another transaction. Waiting for a branch of the
+// same transaction would deadlock; in that case vow_branch may be updated, but no application callback may
+// run.
 #pragma once
 
 #include "participant-sdk/databases/sqlite/branch_table.h"

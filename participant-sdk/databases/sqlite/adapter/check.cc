@@ -21,17 +21,17 @@ void check_tables(engine& on, std::vector<finding>& into) {
   for (const auto& [name, of] : all.all()) {
     if (!of.refusal.empty()) {
       into.push_back({severity::warns, "VOW-5159", "branches may not write to " + name + ": " + of.refusal,
-                      "write to it outside of transactions of Vow's, or change the table"});
+                      "write to it outside Vow transactions, or change the table"});
     }
     if (!of.has_rowid()) {
       into.push_back({severity::tells, "VOW-5159",
-                      name + " is WITHOUT ROWID: its rows are kept by primary key", "nothing"});
+                      name + " is WITHOUT ROWID: its rows are tracked by primary key", "no action is needed"});
     }
     if (held && of.can_have_triggers() && of.guards != guards::for_each_table) {
       into.push_back({severity::warns, "VOW-5162",
                       name + " has " + std::to_string(of.guards) +
-                          " of its 3 guard triggers: others can write to it beside a prepared branch",
-                      "let nobody write to it until that has ended; the next branch makes them"});
+                          " of its 3 guard triggers: writes are not blocked while a branch is prepared",
+                      "do not write to it until the branch finishes; the next branch creates the triggers"});
     }
   }
 }
@@ -44,7 +44,7 @@ void check_records(engine& on, std::vector<finding>& into) {
   for (finding& each : sdk::check_table(seen, "VOW-5163")) into.push_back(std::move(each));
 }
 
-// SQLite also writes to files beside the database.
+// SQLite also creates files in the database's directory.
 void check_file(engine& on, std::vector<finding>& into) {
   const char* name = api->db_filename(on, "main");
   if (name == nullptr || *name == 0) return;
@@ -52,8 +52,8 @@ void check_file(engine& on, std::vector<finding>& into) {
   const std::string folder = path.substr(0, path.rfind('/') + 1);
   if (::access(path.c_str(), R_OK | W_OK) == 0 && ::access(folder.c_str(), W_OK) == 0) return;
   into.push_back({severity::blocks, "VOW-5151",
-                  "this user may not write to " + path + ", or not make files beside it",
-                  "give the user that the program runs as the right to write to the file and its folder"});
+                  "this user cannot write to " + path + " or create files in its directory",
+                  "give the application's user write permission on the file and its directory"});
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Finds what stands in the way of branches in a SQLite database, for `vow doctor`. It only reads.
+// Read-only checks of the SQLite library and a database file, for `vow doctor`.
 #pragma once
 
 #include <vector>
@@ -11,7 +11,7 @@ namespace vow::sqlite {
 
 [[nodiscard]] std::vector<finding> check(sqlite3* connection,
                                          const std::string& version_column = options().version_column);
-// As above, for a database that this process uses.
+// Checks a database that this process has open.
 [[nodiscard]] std::vector<finding> check(database& in);
 
 }  // namespace vow::sqlite

@@ -1,4 +1,4 @@
-// A SQLite file as a participant.
+// Implementation of vow::database for SQLite.
 #include <utility>
 
 #include "participant-sdk/databases/sqlite/adapter/barrier_store.h"

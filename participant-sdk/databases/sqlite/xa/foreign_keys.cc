@@ -11,10 +11,10 @@ namespace {
 
 struct reference {
   std::string parent;
-  std::vector<std::pair<std::string, std::string>> columns;  // child's, parent's
+  std::vector<std::pair<std::string, std::string>> columns;  // (child, parent)
 };
 
-// If the schema does not name the parent's column, it is the next column of the parent's primary key.
+// Returns the table's foreign keys. An unnamed parent column defaults to the parent's primary key.
 std::vector<reference> references_of(engine& database, const std::string& child) {
   std::map<std::int64_t, reference> by_number;
   statement asked(database,
@@ -32,7 +32,7 @@ std::vector<reference> references_of(engine& database, const std::string& child)
   return all;
 }
 
-// The parent's column stands on the left, so that its collation decides, as in SQLite's own checks.
+// The parent column is the left operand so that its collation applies, as in SQLite's own checks.
 std::string query(const table& child, const reference& is) {
   std::string wanted;
   std::string matches;

@@ -1,7 +1,7 @@
-// Counts the foreign keys of kept rows that lead nowhere. SQLite checks foreign keys while the work is done,
-// and again at prepare(). The commit puts the rows in place without these checks, and compares this count: so
-// it stops if a writer that bypassed the guards has removed parent rows. Such references are counted, not
-// forbidden, because some are legal: they date from times when foreign keys were off.
+// Counts dangling foreign keys in row images. SQLite checks foreign keys during the work and again at
+// prepare(). The commit applies the images without these checks and compares this count instead, so it fails
+// if a writer that bypassed the guards deleted parent rows. Dangling references are counted rather than
+// forbidden, because some may date from when foreign keys were off.
 #pragma once
 
 #include <cstdint>

@@ -14,11 +14,10 @@ constexpr std::array<std::string_view, for_each_table> events{"INSERT", "UPDATE"
 constexpr std::string_view is_held =
     "EXISTS (SELECT 1 FROM vow_branch WHERE state = 'prepared' AND kind = 'xa')";
 constexpr std::string_view message =
-    "VOW-5250: this database is held by a branch that is prepared and waits for the outcome of its "
-    "transaction: SELECT xid, branch FROM vow_branch WHERE state = ''prepared'' tells which; try again once "
-    "that has ended";
+    "VOW-5250: this database is held by a prepared branch; retry after its transaction finishes. To find "
+    "the branch, run: SELECT xid, branch FROM vow_branch WHERE state = ''prepared''";
 
-// The triggers are named by numbers, not by tables: a table may be renamed, and its triggers follow it.
+// Triggers are named by number rather than by table, because they follow a table that is renamed.
 void put(engine& database, const table& on) {
   statement asked(
       database,

@@ -24,9 +24,9 @@ void transaction::commit() { statement(on_, "COMMIT").run(); }
 
 namespace {
 
-// Switches foreign keys, triggers and checks off while the rows of a branch are put in place: they have
-// already acted when the work was done. Must be created outside of a transaction, since foreign keys can be
-// switched only there. It makes SQLite compile all statements again.
+// Disables foreign keys, triggers and CHECK constraints while row images are applied, since they already ran
+// with the original statements. Must be constructed outside a transaction, the only place where foreign keys
+// can be toggled. Forces SQLite to recompile all statements.
 class quiet {
  public:
   quiet(engine& on, bool foreign_keys) : on_(on), foreign_keys_(foreign_keys) {
@@ -55,23 +55,23 @@ void put_in_place(database& in, engine& on, const record::row& is) {
     keeping::put_in_place(on, in.known(), kept);
   } catch (const engine_error& why) {
     if (why.code != SQLITE_CONSTRAINT) throw;
-    throw failures::changed_behind(is.which, in.path(), fmt::format("rows or indices ({})", why.what()));
+    throw failures::changed_behind(is.which, in.path(), fmt::format("rows or indexes ({})", why.what()));
   }
   std::uint64_t dangling = 0;
   for (const kept_rows::of_table& each : kept.tables) {
     dangling += dangling_references(on, *in.known().find(each.name), each.rows);
   }
   if (dangling > kept.dangling)
-    throw failures::changed_behind(is.which, in.path(), "rows that its rows refer to");
+    throw failures::changed_behind(is.which, in.path(), "referenced parent rows");
 }
 
 void ending(database& in, const preparation& which, const std::function<void(engine& on)>& work) {
-  between_branches(in, which.name() + " could not be ended", which.xid, work);
+  between_branches(in, "cannot finish " + which.name(), which.xid, work);
   in.waiting().may_be_free();
 }
 
-// The guards let the commit pass, since the branch's row is set to `committed` first. Returns false, with
-// nothing done, if there are foreign keys, triggers or checks that are not switched off.
+// Marks the branch `committed` first, so that the guard triggers allow the writes. Returns false and changes
+// nothing if foreign keys, triggers or CHECK constraints exist and are not disabled.
 bool try_to_commit(database& in, engine& on, const preparation& which, bool is_quiet) {
   transaction all(on);
   const auto found = records::exist(on) ? records::find(on, which) : std::nullopt;
@@ -97,12 +97,12 @@ void between_branches(database& in, const std::string& problem, const std::strin
       reset_statements(turn.on());
       work(turn.on());
     });
-  } catch (const rolled_back&) {  // no turn: nothing is known of any prepared branch
-    throw failures::not_now(xid, problem, in.path(), "a branch of this process is at work in it", "");
+  } catch (const rolled_back&) {  // no lease, so the state of prepared branches is unknown
+    throw failures::not_now(xid, problem, in.path(), "a branch of this process is active in it", "");
   } catch (const engine_error& why) {
     throw failures::not_now(
         xid, problem, in.path(), why.what(),
-        why.is_busy() ? "another program writes to the database; " : "mend what SQLite names; ");
+        why.is_busy() ? "another process is writing to the database; " : "fix the SQLite error; ");
   } catch (const vow::error&) {
     throw;
   } catch (const std::runtime_error& why) {
@@ -112,7 +112,7 @@ void between_branches(database& in, const std::string& problem, const std::strin
 
 void commit_prepared(database& in, const preparation& which) {
   ending(in, which, [&](engine& on) {
-    const bool had_no_rules = !in.known().has_rules();  // when they were last seen
+    const bool had_no_rules = !in.known().has_rules();  // as of the last refresh
     if (had_no_rules && try_to_commit(in, on, which, false)) return;
     const quiet quiet(on, in.foreign_keys());
     (void)try_to_commit(in, on, which, true);
@@ -130,7 +130,7 @@ void rollback_prepared(database& in, const preparation& which) {
       records::change(on, which, record::state::cancelled);
     } else {
       (void)records::add(
-          on, {which, record::kind::xa, {}, record::state::cancelled, {}});  // unless it is too late
+          on, {which, record::kind::xa, {}, record::state::cancelled, {}});  // a no-op after the deadline
     }
     all.commit();
   });
@@ -138,7 +138,7 @@ void rollback_prepared(database& in, const preparation& which) {
 
 std::vector<vow::database::found> list_prepared(database& in) {
   std::vector<vow::database::found> all;
-  between_branches(in, "what is prepared could not be listed", {}, [&](engine& on) {
+  between_branches(in, "cannot list prepared branches", {}, [&](engine& on) {
     if (!records::exist(on)) return;
     const auto run = [&](const std::string& sql) { return answer_to(on, sql); };
     for (const auto& each : sql::list_records(run, dialect, "kind = 'xa'", false, 1))

@@ -1,7 +1,5 @@
-// Ends branches by their names, whoever prepared them: this process, or one that is gone.
-//
-// Each end is one transaction of SQLite. If the process is killed in the middle of it, nothing has happened.
-// If it is repeated, it finds that it is already done.
+// Commits or rolls back prepared branches by name, regardless of which process prepared them. Each operation
+// is a single SQLite transaction, so it is atomic across crashes, and is idempotent.
 #pragma once
 
 #include <functional>
@@ -15,7 +13,7 @@
 
 namespace vow::sqlite {
 
-// A write transaction of the adapter's own; undone unless it was committed.
+// An internal write transaction. Rolls back unless committed.
 class transaction {
  public:
   explicit transaction(engine& on);
@@ -28,20 +26,20 @@ class transaction {
   engine& on_;
 };
 
-// Runs `work` on the connection, between the branches of this process. `problem` says what fails if it throws: "what
-// is prepared could not be listed".
+// Runs `work` on the connection between this process's branches. `problem` starts the message of any error,
+// for example "cannot list prepared branches".
 void between_branches(database& in, const std::string& problem, const std::string& xid,
                       const std::function<void(engine& on)>& work);
 
-// Returns once the commit is durable, also if it was durable before.
+// Commits the branch and returns once the commit is durable.
 void commit_prepared(database& in, const preparation& which);
-// Likewise. If the branch has not begun its work, leaves a row so that it never will.
+// Rolls back the branch durably. If its work has not begun, leaves a row that prevents it from beginning.
 void rollback_prepared(database& in, const preparation& which);
-// What is prepared: one branch, or none.
+// Returns the prepared branch, if any. There is at most one.
 [[nodiscard]] std::vector<vow::database::found> list_prepared(database& in);
-// Locks a file beside the database, instead of using a row in it. A row would need the database's one writer
-// for as long as the task lasts, and would have to be cleaned up after a crash. The lock on a file ends with
-// its process. Returns false if another process has it.
+// Runs `task` under a lock on a file next to the database. Returns false if another process holds the lock. A
+// lock row would occupy the only writer during the task and need cleanup after a crash; a file lock ends with
+// its process.
 bool alone(const database& in, const std::function<void()>& task);
 
 }  // namespace vow::sqlite

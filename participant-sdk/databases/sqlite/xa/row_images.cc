@@ -34,7 +34,7 @@ std::string kept_rows::encode() const {
 
 kept_rows kept_rows::decode(std::string_view payload) {
   decoder from(payload);
-  if (from.number() != version) throw std::runtime_error("a newer version of Vow has written it");
+  if (from.number() != version) throw std::runtime_error("it was written by a newer version of Vow");
   kept_rows is;
   is.before = from.number();
   is.dangling = from.number();
@@ -51,13 +51,13 @@ kept_rows kept_rows::decode(std::string_view payload) {
     each.name = from.string();
     each.last = from.one();
   }
-  if (!from.at_end()) throw std::runtime_error("it goes on after its end");
+  if (!from.at_end()) throw std::runtime_error("the payload has trailing bytes");
   return is;
 }
 
 namespace {
 
-// Returns each row once: if the primary key has a collation, several keys may name the same row.
+// Returns each row once, although several keys may match it if the primary key has a collation.
 template <class Keys>
 std::vector<row> rows_of(engine& database, const table& of, const Keys& keys) {
   std::vector<row> found;
@@ -75,7 +75,7 @@ std::vector<row> rows_of(engine& database, const table& of, const Keys& keys) {
   return found;
 }
 
-// It guards against accidents, not against people who know it.
+// Not cryptographic: detects accidental changes only.
 std::uint64_t digest(engine& database, const tables& now, const std::vector<kept_rows::of_table>& of) {
   std::uint64_t is = sql::hash_of({});
   for (const kept_rows::of_table& each : of) {
@@ -101,7 +101,7 @@ sequences sequences_of(engine& database) {
   return all;
 }
 
-// Sets their rowids too, which keeps the order in which tables got their sequences.
+// Also sets the rowids, to preserve the order of sqlite_sequence.
 void set_sequences(engine& database, const sequences& to) {
   if (to.empty()) return;
   execute(database, "DELETE FROM main.sqlite_sequence");
@@ -119,7 +119,7 @@ kept_rows take(engine& database, const tables& now, const touched::keys& keys) {
   kept_rows is;
   for (const auto& [name, of_it] : keys) {
     const table* of = now.find(name);
-    if (of == nullptr) throw std::runtime_error("the table " + name + " is gone");
+    if (of == nullptr) throw std::runtime_error("the table " + name + " no longer exists");
     is.tables.push_back({name, of->sql, {of_it.begin(), of_it.end()}, rows_of(database, *of, of_it)});
     is.dangling += dangling_references(database, *of, is.tables.back().rows);
   }
@@ -141,10 +141,10 @@ std::string changed_since(engine& database, const tables& now, const kept_rows& 
     const table* of = now.find(each.name);
     if (of == nullptr || of->sql != each.sql) return "the table " + each.name;
   }
-  return digest(database, now, since.tables) == since.before ? "" : "touched rows";
+  return digest(database, now, since.tables) == since.before ? "" : "modified rows";
 }
 
-// The sequences are corrected at the end: inserts raise them even where the work, by an update, did not.
+// Restores the sequences last, because these inserts can advance them where the original UPDATE did not.
 void put_in_place(engine& database, const tables& now, const kept_rows& kept) {
   sequences last = sequences_of(database);
   for (const kept_rows::sequence& each : kept.sequences) last[each.name] = each;

@@ -1,14 +1,15 @@
-// What a prepared branch keeps, in the payload of its row in vow_branch: the touched rows as the work left
-// them, to be put in place at the commit.
+// Payload of a prepared branch in vow_branch: the after-images of modified rows, applied at commit.
 //
-//   version 1   the number 1; the digest of the touched rows as they were before the work; how many
-//               references of kept rows lead nowhere; how many tables, and of each: its name, the statement
-//               that made it, how many keys, the keys, how many rows, the rows (key first); how many rows of
-//               sqlite_sequence, and of each: rowid, name, sequence
+// Version 1 consists of, in order (see encoding.h):
+// - the number 1;
+// - the digest of the modified rows before the work;
+// - the number of dangling foreign keys in the images;
+// - the table count, and per table: name, CREATE statement, key count, keys, row count, rows (key first);
+// - the count of sqlite_sequence rows, and per row: rowid, name, sequence.
 //
-// While the branch is prepared, only its own end may write to the database, so it is enough to keep rows by
-// key. The digest verifies this: if a writer bypassed the guards, or VACUUM renumbered the rowids, the commit
-// notices it and does not overwrite the changes.
+// Identifying rows by key is sufficient, because nothing else may write while the branch is prepared. The
+// digest verifies this: if a writer bypassed the guards, or VACUUM renumbered the rowids, the commit fails
+// instead of overwriting the changes.
 #pragma once
 
 #include <cstdint>
@@ -26,8 +27,8 @@ struct kept_rows {
   struct of_table {
     std::string name;
     std::string sql;
-    std::vector<std::string> keys;  // touched, encoded
-    std::vector<row> rows;          // those of them that are there after the work
+    std::vector<std::string> keys;  // encoded keys of the modified rows
+    std::vector<row> rows;          // the modified rows that exist after the work
   };
   struct sequence {
     std::int64_t rowid = 0;
@@ -49,13 +50,13 @@ struct kept_rows {
 
 namespace keeping {
 
-// The work as it is now, in the open transaction.
+// Captures the after-images from the open transaction.
 [[nodiscard]] kept_rows take(engine& database, const tables& now, const touched::keys& keys);
-// To be called once the work is undone. Notes what was there before it, and which sequences it has changed.
+// Records the digest of the before-images and drops unchanged sequences. Call it after the rollback.
 void compare_with_before(engine& database, const tables& now, kept_rows& is);
-// What is not as it was when the work was prepared, in words; empty if nothing has changed.
+// Describes what has changed since the branch was prepared. Returns an empty string if nothing has.
 [[nodiscard]] std::string changed_since(engine& database, const tables& now, const kept_rows& since);
-// Foreign keys, triggers and checks must be off, because they have already acted when the work was done.
+// Applies the images. Foreign keys, triggers and CHECK constraints must be disabled, since they already ran.
 void put_in_place(engine& database, const tables& now, const kept_rows& kept);
 
 }  // namespace keeping

@@ -33,7 +33,7 @@ std::string xa_branch::look(engine& on) const {
   return {};
 }
 
-// A branch does its work only once, even if the request for it is repeated.
+// Ensures that the work runs only once, even if the request is duplicated.
 void xa_branch::check_record(engine& on) const {
   const auto found = records::find(on, as_);
   if (found && found->state == record::state::prepared)
@@ -43,7 +43,7 @@ void xa_branch::check_record(engine& on) const {
   if (records::is_past_deadline(on, as_.xid)) throw failures::begun_too_late(as_, "begin");
 }
 
-// Runs `end`, and gives the connection back even if it throws.
+// Runs `step`, and releases the connection even if it throws.
 void xa_branch::as_its_end(const std::function<void(engine& on)>& end) {
   const sdk::AtExit give_up([&] { writing_.reset(); });
   try {
@@ -62,7 +62,7 @@ ballot xa_branch::prepare() {
   return is;
 }
 
-// Commits a plain transaction of SQLite, with the row in vow_branch beside the work.
+// Commits the work and its vow_branch row in one ordinary SQLite transaction.
 void xa_branch::commit_alone(const preparation& recorded_as) {
   as_its_end([&](engine& on) { commit_here(on, recorded_as); });
 }
@@ -76,8 +76,8 @@ void xa_branch::commit_here(engine& on, const preparation& recorded_as) {
   if (const auto doubt = writing_->commit()) throw failures::alone_in_doubt(recorded_as, *doubt);
 }
 
-// A branch that touched nothing has nothing to put in place later, so it votes read-only and is over. Others can then
-// write what it has read, unless it has asked for a lock: then it is prepared like any other, and holds the database.
+// A branch that modified nothing votes read-only, after which other transactions may overwrite the rows that
+// it read. If it requested a lock, it is prepared like any other branch and holds the database.
 ballot xa_branch::keep(engine& on) {
   writing_->finish_work(as_.xid);
   kept_rows kept = keeping::take(on, in_.known(), touched_.taken());
@@ -87,7 +87,7 @@ ballot xa_branch::keep(engine& on) {
   if (!is_relied_on_ && kept.tables.empty() && kept.sequences.empty()) return ballot::read_only;
   records::clean(on, in_.how().retention);
   if (!records::add(on, {as_, record::kind::xa, {}, record::state::prepared, kept.encode(), true}))
-    throw std::runtime_error("the table vow_branch has refused its row");
+    throw std::runtime_error("cannot insert the branch into vow_branch");
   guards::complete(on, in_.known());
   statement(on, "COMMIT").run();
   in_.waiting().is_held(records::says_who_holds(as_));

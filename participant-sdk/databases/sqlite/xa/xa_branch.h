@@ -1,12 +1,12 @@
-// One transaction's work on one SQLite database.
+// A branch in a SQLite database, with an emulated prepared state.
 //
-//   working ──prepare()──▶ prepared ──commit(), rollback()──▶ ended
-//      │  prepare() threw, or found nothing written               ▲
-//      └──commit_alone(), rollback(), destructor──────────────────┘
+//    active ───prepare()──▶ prepared ──commit(), rollback()──▶ finished
+//       │  prepare() failed or found the branch read-only          ▲
+//       └──commit_one_phase(), rollback(), destructor──────────────┘
 //
-//   working    a write transaction of SQLite's is open, so nobody else writes; the turn is ours
-//   prepared   that transaction is over, without a trace of the work in the user's tables; the kept rows
-//              and the guards are committed, and nobody else writes. Nothing of it is held in this process
+//    active     A SQLite write transaction is open, and the branch holds the connection.
+//    prepared   The work is rolled back from the application's tables. The row images and the guard
+//               triggers are committed and block other writers. This process holds nothing.
 #pragma once
 
 #include <functional>
@@ -24,14 +24,15 @@ namespace vow::sqlite {
 
 class xa_branch final : public vow::branch {
  public:
-  // Waits for the connection, and for the branch that holds the database, as long as `options` allow and
-  // never past `until`, nor after `stop` is requested. Throws already_prepared if an earlier call has prepared this branch.
+  // Waits for the connection and for the branch that holds the database, until options::lock_timeout expires,
+  // `until` passes or `stop` is requested. Throws already_prepared if an earlier request prepared this
+  // branch.
   xa_branch(database& in, preparation as, database::clock::time_point until,
             const std::stop_token& stop = {});
   ~xa_branch() override = default;
 
-  // For the user's statements, until prepare() or rollback(). Statements that authorizer.h refuses fail with
-  // SQLITE_AUTH.
+  // Returns the connection for the application's statements, valid until prepare() or rollback(). Statements
+  // that authorizer.h rejects fail with SQLITE_AUTH.
   [[nodiscard]] sqlite3* connection() const { return writing_->connection(); }
   [[nodiscard]] void* handle() override { return connection(); }
   [[nodiscard]] bool ask(const row_request& about) override;
@@ -43,7 +44,7 @@ class xa_branch final : public vow::branch {
   void rollback() override;
 
  private:
-  // Who holds the database; empty: nobody, and the work may begin.
+  // Returns a description of the database's holder, or an empty string if the work may begin.
   std::string look(engine& on) const;
   void check_record(engine& on) const;
   void as_its_end(const std::function<void(engine& on)>& end);
@@ -55,7 +56,7 @@ class xa_branch final : public vow::branch {
   touched touched_{in_.known()};
   std::optional<writing> writing_;
   bool is_prepared_ = false;
-  bool is_relied_on_ = false;  // what it has read, until the transaction has ended
+  bool is_relied_on_ = false;  // whether its reads must stay valid until the transaction finishes
 };
 
 }  // namespace vow::sqlite

@@ -1,6 +1,6 @@
 /// @file
-/// The C API of MariaDB or of MySQL, whichever the build points at. If its header is not in a usual place,
-/// define VOW_MYSQL_API as the header to include.
+/// Includes the C API of MariaDB or MySQL, whichever is on the include path. If the header is in an unusual
+/// location, define VOW_MYSQL_API as its name.
 #pragma once
 
 #if defined(VOW_MYSQL_API)

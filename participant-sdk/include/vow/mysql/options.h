@@ -1,5 +1,5 @@
 /// @file
-/// How a database of MariaDB or MySQL is used.
+/// Options of the MariaDB and MySQL adapter.
 #pragma once
 
 #include <chrono>
@@ -16,43 +16,44 @@ namespace vow::mysql {
 
 using sql::isolation;
 
-/// No option has to be set.
+/// Options of a mysql::resource. All have defaults.
 struct options {
-  /// Includes the connections that prepared branches hold until they are ended.
+  /// Size of the connection pool. On MariaDB, a prepared branch holds its connection until phase two.
   std::uint32_t connections_max = 32;
-  /// How long a branch waits for a free connection.
+  /// Maximum wait for a free connection.
   std::chrono::milliseconds connection_wait{2'000};
-  /// How long a statement waits for a row or a table that another transaction has locked; never past its own
-  /// transaction's deadline. The server counts in seconds, so this is rounded up.
+  /// Maximum wait for a row or table lock. Capped at the time left until the transaction's deadline when the
+  /// branch begins, then rounded up to whole seconds.
   std::chrono::milliseconds lock_wait{2'000};
-  /// How long to wait for the server to end the session of a lost connection, before trying again later.
+  /// Maximum wait for the server to close the session of a lost connection. Phase two is retried later.
   std::chrono::milliseconds release_wait{2'000};
-  /// How long rows of vow_branch stay after their branch has ended and its deadline is past.
+  /// Time for which rows of vow_branch are kept after the branch has finished and its deadline has passed.
   std::chrono::milliseconds retention{3'600'000};
-  /// The server drops a connection after this much silence. If this program's host loses power or network,
-  /// nobody else can end its prepared branches until then, so their rows can stay locked for this long.
+  /// Idle time after which the server closes a connection (wait_timeout). If this host loses power or
+  /// network, other processes cannot finish its prepared branches on MariaDB until then, so rows can stay
+  /// locked for this long.
   std::chrono::seconds silence_max{300};
-  /// Ask the server, before preparing, whether a branch has written or locked anything. This costs a round
-  /// trip, reads information_schema.innodb_trx and needs the right PROCESS. Without it each branch votes
-  /// `prepared`.
+  /// Whether to check before preparing if a branch has written or locked anything. The check costs a round
+  /// trip, reads information_schema.innodb_trx and needs the PROCESS privilege. Without it, every branch
+  /// votes `prepared`.
   bool find_read_only = true;
-  /// Of branches. At a higher level, a SELECT shows rows as they were at the first one, also if they were locked since,
-  /// and a row that is locked keeps its neighbours locked.
+  /// Isolation level of branches. Above READ COMMITTED, a plain SELECT may return an old snapshot of a row
+  /// that was locked later, and row locks also lock adjacent gaps.
   vow::mysql::isolation isolation = vow::mysql::isolation::read_committed;
-  /// The column that resource::expect() and advance() look at.
+  /// Column used by resource::expect() and resource::advance().
   std::string version_column = "version";
-  /// Off: the connect function takes connections from a pool of the program's own. Each goes back there after its branch,
-  /// which costs four round trips more. Vow uses up to three beside connections_max. What the program has prepared on them,
-  /// and its variables, are gone.
+  /// Whether Vow pools idle connections. Set to false if the connect function borrows from the application's
+  /// pool. Each connection is then returned after its branch, at the cost of four more round trips, and loses
+  /// its prepared statements and user variables. Vow uses up to three connections beyond max_connections.
   bool keep_connections = true;
-  /// Codes of findings of `vow doctor` that do not keep the resource from starting, for example {"VOW-5132"}.
+  /// Codes of `vow doctor` errors to ignore at startup, for example {"VOW-5132"}.
   std::vector<std::string> accept;
 };
 
-/// What `resource` is made with. Throws if the database cannot be reached, or cannot be used as it is set up.
+/// Opens the database behind a `resource`. Throws if it is unreachable or misconfigured.
 [[nodiscard]] VOW_EXPORT std::unique_ptr<database> open(sql::connect_function connect, options with);
 
-/// Throws for what failed: "connecting to db.example:3306".
+/// Throws the vow::error for a failed `operation`, such as "connecting to db.example:3306".
 [[noreturn]] VOW_EXPORT void throw_failed(const sql::problem& why, const std::string& doing);
 
 }  // namespace vow::mysql

@@ -1,5 +1,5 @@
 /// @file
-/// How a PostgreSQL database is used.
+/// Options of the PostgreSQL adapter.
 #pragma once
 
 #include <chrono>
@@ -16,34 +16,39 @@ namespace vow::postgres {
 
 using sql::isolation;
 
-/// No option has to be set.
+/// Options of a postgres::resource. All have defaults.
 struct options {
+  /// Size of the connection pool.
   std::size_t connections_max = 32;
-  /// How long to wait for one of them to be free.
+  /// Maximum wait for a free connection.
   std::chrono::milliseconds connection_timeout{5'000};
-  /// How long one statement waits for a lock. This is also what ends deadlocks across databases.
+  /// Maximum wait of a statement for a lock. Deadlocks across databases are resolved by the coordinator's
+  /// deadlock detector; this timeout is the fallback for those that it cannot see.
   std::chrono::milliseconds lock_timeout{2'000};
-  /// How long to ask what became of a prepare, a commit or a rollback whose answer was lost.
+  /// Maximum time spent determining the outcome of a prepare, commit or rollback whose response was lost.
   std::chrono::milliseconds doubt_timeout{5'000};
-  /// How long rows of vow_branch stay after their branch has ended and its deadline is past.
+  /// Time for which rows of vow_branch are kept after the branch has finished and its deadline has passed.
   std::chrono::milliseconds retention{3'600'000};
+  /// Isolation level of branches and of the local transactions of actions.
   vow::postgres::isolation isolation = vow::postgres::isolation::as_the_server_has_it;
-  /// What the connect function has set in a session holds in each branch, but for settings of your own, which the server
-  /// does not list. Set those here: "set app.tenant = '42'".
+  /// SQL that sets custom parameters for every branch, such as "set app.tenant = '42'". Vow preserves other
+  /// settings made by the connect function, but cannot discover custom ones because pg_settings does not list
+  /// them.
   std::string session_sql{};
-  /// Off: the connect function takes connections from a pool of the program's own. Each goes back there after its branch,
-  /// which costs a round trip more. Vow uses up to three beside connections_max. What the program has prepared, listens to
-  /// or keeps in temporary tables on them is gone.
+  /// Whether Vow pools idle connections. Set to false if the connect function borrows from the application's
+  /// pool. Each connection is then returned after its branch, at the cost of one more round trip, and loses
+  /// its LISTEN registrations and temporary tables. Vow uses up to three connections beyond max_connections.
   bool keep_connections = true;
-  /// The column that resource::expect() and advance() look at.
+  /// Column used by resource::expect() and resource::advance().
   std::string version_column = "version";
-  /// Use the server even if it may forget what it has promised (fsync = off). For tests.
+  /// Allows a server with fsync or full_page_writes off, which can lose prepared branches. For tests only.
   bool allow_forgetful_server = false;
-  /// Use the server even behind a pooler that spreads one session's statements over several of its sessions.
+  /// Allows a pooler in transaction mode, which spreads the statements of one connection over several server
+  /// sessions. Waits in this database are then invisible to the deadlock detector.
   bool allow_transaction_pooler = false;
 };
 
-/// What `resource` is made with. Throws if the database cannot keep branches prepared.
+/// Opens the database behind a `resource`. Throws if it is unreachable or misconfigured.
 [[nodiscard]] VOW_EXPORT std::unique_ptr<database> open(sql::connect_function connect, options how);
 
 }  // namespace vow::postgres

@@ -1,10 +1,10 @@
-// The functions of SQLite that the SDK calls, as the program links them. The SDK links no SQLite of its own: a second
-// copy in one process would break the locks of the first one on the same file.
+// Table of the SQLite functions that the SDK calls, taken from the application's copy of SQLite. The SDK does
+// not link its own: two copies in one process would break each other's file locks.
 #pragma once
 
 #include <sqlite3.h>
 
-// Declared again, for programs that have included sqlite3.h without SQLITE_ENABLE_PREUPDATE_HOOK.
+// Redeclared for applications that include sqlite3.h without SQLITE_ENABLE_PREUPDATE_HOOK.
 extern "C" {
 void* sqlite3_preupdate_hook(
     sqlite3*, void (*)(void*, sqlite3*, int, char const*, char const*, sqlite3_int64, sqlite3_int64), void*);
@@ -12,7 +12,7 @@ int sqlite3_preupdate_old(sqlite3*, int, sqlite3_value**);
 int sqlite3_preupdate_new(sqlite3*, int, sqlite3_value**);
 }
 
-// New ones go to the end: the library may be newer than the program.
+// Append new functions at the end: the SDK library may be newer than the application.
 #define VOW_SQLITE_FUNCTIONS(each)                                                                           \
   each(bind_blob64) each(bind_double) each(bind_int64) each(bind_null) each(bind_text64) each(bind_zeroblob) \
       each(busy_timeout) each(changes) each(clear_bindings) each(close_v2) each(column_blob)                 \

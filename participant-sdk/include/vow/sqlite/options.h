@@ -1,5 +1,5 @@
 /// @file
-/// How a SQLite database is used.
+/// Options of the SQLite adapter.
 #pragma once
 
 #include <chrono>
@@ -17,30 +17,30 @@ namespace vow::sqlite {
 
 struct functions;
 
-/// No option has to be set.
+/// Options of a sqlite::resource. All have defaults.
 struct options {
-  /// Called with the new connection, to add functions and collations that the schema uses, and to set pragmas
-  /// such as foreign_keys, which stays as it is set here. It may make neither temporary tables nor triggers.
+  /// Callback that initializes the connection: it registers the functions and collations that the schema
+  /// uses, and sets pragmas such as foreign_keys, which cannot change later. It must not create temporary
+  /// tables, views or triggers.
   std::function<void(sqlite3*)> on_open = {};
-  /// How long to wait for the connection and for the branch that holds the database; never past the
-  /// transaction's deadline.
+  /// Maximum wait for the connection and the database's write lock, capped at the transaction's deadline.
   std::chrono::milliseconds wait_max{2'000};
-  /// Allows PRAGMA synchronous below FULL: a power failure can then lose what was promised.
+  /// Allows PRAGMA synchronous below FULL, with which a power failure can lose data.
   bool may_lose_on_power_failure = false;
-  /// How long rows of ended branches stay, after the deadline, to answer repeated commits and rollbacks.
+  /// Time for which rows of finished branches are kept after their deadline, to detect duplicates.
   std::chrono::milliseconds retention{24 * 3'600 * 1'000};
-  /// The column that resource::expect() and advance() look at.
+  /// Column used by resource::expect() and resource::advance().
   std::string version_column = "version";
-  /// Used instead of a new one, if there is one; given to the resource's constructor.
+  /// Existing connection to use instead of opening one. Set by the corresponding constructor of `resource`.
   std::shared_ptr<sqlite3> connection = {};
-  /// The SQLite VFS to use; null for the default one.
+  /// Name of the SQLite VFS, or null for the default.
   const char* vfs = nullptr;
 };
 
-/// What `resource` is made with. Throws if the file cannot be used.
+/// Opens the database behind a `resource`. Throws if the file cannot be used.
 [[nodiscard]] VOW_EXPORT std::unique_ptr<database> open(const functions& of, std::string path, options how);
 
-/// Throws for a statement that failed with this result code, with the reason if it was not permitted.
+/// Throws the vow::error for a statement that failed with `result`, including the reason if it was rejected.
 [[noreturn]] VOW_EXPORT void throw_failed(const sqlite3* on, int result, const std::string& said,
                                           const std::string& path);
 

@@ -1,4 +1,4 @@
-// What is said of databases, in words; and of the table vow_branch.
+// Tests the formatting of findings and the check of the vow_branch table.
 #include "vow/doctor.h"
 
 #include <gmock/gmock.h>
@@ -15,16 +15,16 @@ using ::testing::Field;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-TEST(Doctor, SaysTheGravestFirst) {
-  EXPECT_EQ(to_text({{severity::tells, "VOW-1", "it rains", "take a coat"},
-                     {severity::blocks, "VOW-2", "the door is locked", "unlock it"},
-                     {severity::warns, "VOW-3", "it is late", "hurry"}}),
-            "blocks VOW-2: the door is locked\n    unlock it\n"
-            "warns VOW-3: it is late\n    hurry\n"
-            "tells VOW-1: it rains\n    take a coat\n");
+TEST(Doctor, SortsBySeverity) {
+  EXPECT_EQ(to_text({{severity::tells, "VOW-1", "no table", "create it"},
+                     {severity::blocks, "VOW-2", "fsync is off", "turn it on"},
+                     {severity::warns, "VOW-3", "pool is small", "enlarge it"}}),
+            "error VOW-2: fsync is off\n    turn it on\n"
+            "warning VOW-3: pool is small\n    enlarge it\n"
+            "info VOW-1: no table\n    create it\n");
 }
 
-TEST(Doctor, SaysThatAllIsWell) { EXPECT_EQ(to_text({}), "nothing stands in the way\n"); }
+TEST(Doctor, ReportsNoProblems) { EXPECT_EQ(to_text({}), "no problems found\n"); }
 
 sdk::table_facts sound() {
   return {
@@ -38,11 +38,11 @@ auto is(severity how, const std::string& what, const std::string& remedy) {
                            Field(&finding::remedy, HasSubstr(remedy))));
 }
 
-TEST(TableCheck, FindsNothingWrongWithOneThatFits) {
+TEST(TableCheck, AcceptsValidTable) {
   EXPECT_THAT(sdk::check_table(sound(), "VOW-5122"), IsEmpty());
 }
 
-TEST(TableCheck, AMissingTableIsMadeByWhoNeedsIt) {
+TEST(TableCheck, MissingTableIsInformational) {
   auto seen = sound();
   seen.exists = false;
   seen.columns = {};
@@ -51,22 +51,22 @@ TEST(TableCheck, AMissingTableIsMadeByWhoNeedsIt) {
   EXPECT_THAT(sdk::check_table(seen, "VOW-5122"), is(severity::tells, "no table", "vow doctor --fix"));
 }
 
-TEST(TableCheck, UnlessItMayNot) {
+TEST(TableCheck, WarnsIfTableCannotBeCreated) {
   auto seen = sound();
   seen.exists = seen.may_be_made = false;
-  EXPECT_THAT(sdk::check_table(seen, "VOW-5122"), is(severity::warns, "may not make it", "create table"));
+  EXPECT_THAT(sdk::check_table(seen, "VOW-5122"), is(severity::warns, "cannot create it", "create table"));
 }
 
-TEST(TableCheck, OneThatLacksColumnsIsAnothers) {
+TEST(TableCheck, RejectsTableWithMissingColumns) {
   auto seen = sound();
   seen.columns = {"id", "branch"};
   EXPECT_THAT(sdk::check_table(seen, "VOW-5122"), is(severity::blocks, "no xid, nonce, kind", "rename it"));
 }
 
-TEST(TableCheck, OneThatMayNotBeUsedBlocks) {
+TEST(TableCheck, RejectsInaccessibleTable) {
   auto seen = sound();
   seen.may_be_used = false;
-  EXPECT_THAT(sdk::check_table(seen, "VOW-5122"), is(severity::blocks, "may not read and write", "grant"));
+  EXPECT_THAT(sdk::check_table(seen, "VOW-5122"), is(severity::blocks, "cannot read and write", "grant"));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-# Processes that tests kill, or that kill themselves.
+# Helper processes that the tests kill, or that crash on purpose.
 foreach(program buyer reserver traveller)
   vow_test_program(${program} SOURCES ${program}.cc DEPENDS sdk_postgres sdk_mysql sdk_sqlite)
 endforeach()

@@ -1,5 +1,5 @@
-// Actions in PostgreSQL, MariaDB and SQLite in one transaction: all are confirmed or all are cancelled,
-// whoever dies when.
+// Tests that TCC actions in PostgreSQL, MariaDB and SQLite are all confirmed or all cancelled, including
+// after crashes.
 #include <csignal>
 #include <mutex>
 
@@ -58,7 +58,7 @@ class ActionsInAllDatabases : public World {
     sqlite3_close(on);
     return found;
   }
-  // What the databases say to that, one after the other; once if they agree.
+  // Runs the query in all databases. Returns the common result, or all three if they differ.
   std::string everywhere(const std::string& sql) {
     const std::string orders = in_orders(sql), money = in_money(sql), stock = in_stock(sql);
     return orders == money && money == stock ? orders : orders + "; " + money + "; " + stock;
@@ -71,14 +71,14 @@ class ActionsInAllDatabases : public World {
     return everywhere("select count(*) from vow_branch where state = '" + std::string(state) + "'");
   }
 
-  // Recovery looks often, and at what is young too.
+  // Returns options with frequent recovery and no minimum branch age.
   client_options eager() {
     client_options options = client_of(places_);
     options.recovery_interval = 50ms;
     options.recovery_age = 0ms;
     return options;
   }
-  // Lets a process reserve and die. Returns its transaction's name.
+  // Runs a process that reserves goods and crashes. Returns its xid.
   std::string reserve_and_die(const char* when, std::chrono::milliseconds timeout) {
     int ends[2] = {-1, -1};
     EXPECT_EQ(::pipe(ends), 0);
@@ -116,7 +116,7 @@ class ActionsInAllDatabases : public World {
   ShopPlaces places_;
 };
 
-TEST_F(ActionsInAllDatabases, AreConfirmedWithWhatIsPreparedBesideThem) {
+TEST_F(ActionsInAllDatabases, ConfirmWithXaBranches) {
   Stores stores(places_, options());
   stores.client().run("reserve", [&](tx& in) {
     stores.reserve(in);
@@ -129,7 +129,7 @@ TEST_F(ActionsInAllDatabases, AreConfirmedWithWhatIsPreparedBesideThem) {
       "tcc committed,xa committed");
 }
 
-TEST_F(ActionsInAllDatabases, AreCancelledByAnException) {
+TEST_F(ActionsInAllDatabases, CancelOnException) {
   Stores stores(places_, options());
   EXPECT_THROW(stores.client().run("reserve",
                                    [&](tx& in) {
@@ -138,20 +138,20 @@ TEST_F(ActionsInAllDatabases, AreCancelledByAnException) {
                                      stores.reserve(in, 5);
                                    }),
                misuse)
-      << "SQLite's one writer is the branch that notes";
+      << "the XA branch holds SQLite's write lock";
   EXPECT_EQ(goods(), "free 100, reserved 0, notes 0");
   EXPECT_THROW(stores.client().run("reserve",
                                    [&](tx& in) {
                                      stores.reserve(in);
                                      stores.note(in);
-                                     throw std::logic_error("changed my mind");
+                                     throw std::logic_error("application error");
                                    }),
                std::logic_error);
   EXPECT_EQ(goods(), "free 100, reserved 0, notes 0");
   EXPECT_EQ(records("prepared"), "0");
 }
 
-TEST_F(ActionsInAllDatabases, AreCancelledIfABranchBesideThemCannotBePrepared) {
+TEST_F(ActionsInAllDatabases, CancelWhenXaBranchFailsToPrepare) {
   Stores stores(places_, options());
   EXPECT_THROW(stores.client().run("reserve",
                                    [&](tx& in) {
@@ -163,8 +163,8 @@ TEST_F(ActionsInAllDatabases, AreCancelledIfABranchBesideThemCannotBePrepared) {
   EXPECT_EQ(goods(), "free 100, reserved 0, notes 0");
 }
 
-// Hooks run last: what they do cannot be taken back by any database.
-TEST_F(ActionsInAllDatabases, PrepareHooksOnceAllElseIsPrepared) {
+// Hooks prepare last, because no database can roll back their effects.
+TEST_F(ActionsInAllDatabases, HooksPrepareLast) {
   Stores stores(places_, options());
   std::string said;
   const auto prepared = [&](const branch_info&, std::string&) {
@@ -182,7 +182,7 @@ TEST_F(ActionsInAllDatabases, PrepareHooksOnceAllElseIsPrepared) {
   EXPECT_EQ(goods(), "free 100, reserved 0, notes 1");
 }
 
-TEST_F(ActionsInAllDatabases, OfAnotherServiceEndWithTheTransaction) {
+TEST_F(ActionsInAllDatabases, RemoteActionsFollowOutcome) {
   Stores stores(places_, options("the service"));
   vow::client caller(options("the caller"));
   const auto call = [&](tx& in) {
@@ -198,20 +198,19 @@ TEST_F(ActionsInAllDatabases, OfAnotherServiceEndWithTheTransaction) {
   EXPECT_THROW(caller.run("order",
                           [&](tx& in) {
                             call(in);
-                            throw std::logic_error("changed my mind");
+                            throw std::logic_error("application error");
                           }),
                std::logic_error);
   EXPECT_TRUE(eventually([&] { return goods() == "free 100, reserved 0, notes 0"; })) << goods();
 }
 
-// --- a process dies
 
-TEST_F(ActionsInAllDatabases, AreCancelledOnceTheirDeadlineIsPastIfTheirProcessDies) {
+TEST_F(ActionsInAllDatabases, CancelAfterDeadlineWhenProcessCrashes) {
   const std::string xid = reserve_and_die("attempt", 4s);
   EXPECT_EQ(goods(), "free 90, reserved 10, notes 0");
   const std::uint64_t deadline_ms = txn::parse_xid(xid)->deadline_ms();
   const Stores next(places_, eager());
-  // Until the deadline, all are there still.
+  // All branches stay prepared until the deadline.
   while (now_ms() < deadline_ms) {
     const std::string seen = records("prepared");
     if (now_ms() < deadline_ms) {
@@ -223,7 +222,7 @@ TEST_F(ActionsInAllDatabases, AreCancelledOnceTheirDeadlineIsPastIfTheirProcessD
   EXPECT_EQ(goods(), "free 100, reserved 0, notes 0");
 }
 
-TEST_F(ActionsInAllDatabases, MayBeAddedSomeTimeAfterTheirResource) {
+TEST_F(ActionsInAllDatabases, MayBeRegisteredAfterResource) {
   (void)reserve_and_die("confirm", 60s);
   std::mutex mutex;
   std::string said;
@@ -235,7 +234,7 @@ TEST_F(ActionsInAllDatabases, MayBeAddedSomeTimeAfterTheirResource) {
   client next(how);
   sqlite::resource stock(next, "stock-db", places_.stock);
   std::this_thread::sleep_for(
-      2s);  // the coordinator asks others after one, and the program has more to do first
+      2s);  // slow startup; the coordinator reassigns commands after 1 s
   const auto nothing = [](sqlite3*, const branch_info&, std::string&) {};
   const auto hand_out = [](sqlite3* db, const branch_info&, std::string& goods) {
     stores::in_sqlite(db, stores::move(goods, "reserved", ""));
@@ -246,7 +245,7 @@ TEST_F(ActionsInAllDatabases, MayBeAddedSomeTimeAfterTheirResource) {
   EXPECT_THAT(said, ::testing::Not(::testing::HasSubstr("VOW-5010")));
 }
 
-TEST_F(ActionsInAllDatabases, AreConfirmedIfTheirProcessDiesOnceItIsDecided) {
+TEST_F(ActionsInAllDatabases, ConfirmWhenProcessCrashesAfterDecision) {
   (void)reserve_and_die("confirm", 60s);
   EXPECT_EQ(goods(), "free 90, reserved 10, notes 0");
   const Stores next(places_, eager());

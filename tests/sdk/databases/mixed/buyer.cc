@@ -1,5 +1,5 @@
-// A process that buys until it is killed: `buyer COORDINATORS ORDERS MONEY_SOCKET MONEY_DATABASE STOCK`. It
-// says "." for each purchase that is committed.
+// Makes purchases until it is killed, and prints "." for each commit.
+// Usage: buyer COORDINATORS ORDERS MONEY_SOCKET MONEY_DATABASE STOCK
 #include <unistd.h>
 
 #include "tests/sdk/databases/mixed/shop.h"

@@ -1,4 +1,4 @@
-// Purchases across PostgreSQL, MariaDB and SQLite: all of each or nothing, whoever is killed.
+// Tests that purchases across PostgreSQL, MariaDB and SQLite are atomic under process and server crashes.
 #include <atomic>
 #include <csignal>
 #include <mutex>
@@ -33,13 +33,13 @@ class MixedTest : public World {
     places_.money_database = money_.new_database();
     places_.stock = directory_.path() + "/stock.db";
     pqxx::connection orders(places_.orders);
-    pqxx::nontransaction(orders).exec("create table purchase (id serial primary key, coins int)");
-    in_money("CREATE TABLE account (id INT PRIMARY KEY, coins INT NOT NULL) ENGINE=InnoDB");
+    pqxx::nontransaction(orders).exec("create table purchase (id serial primary key, price_cents int)");
+    in_money("CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL) ENGINE=InnoDB");
     for (int id = 0; id < 8; ++id)
       in_money("INSERT INTO account VALUES (" + std::to_string(id) + ", " + std::to_string(coins_before) +
                ")");
-    in_stock("CREATE TABLE shelf (id INTEGER PRIMARY KEY, things INTEGER)");
-    in_stock("INSERT INTO shelf (things) VALUES (" + std::to_string(things_before) + ")");
+    in_stock("CREATE TABLE shelf (id INTEGER PRIMARY KEY, quantity INTEGER)");
+    in_stock("INSERT INTO shelf (quantity) VALUES (" + std::to_string(things_before) + ")");
   }
 
   std::string in_money(const std::string& sql) {
@@ -71,17 +71,17 @@ class MixedTest : public World {
     return pqxx::nontransaction(orders).exec(sql)[0][0].c_str();
   }
 
-  // Nothing is prepared anywhere.
+  // Returns true if no database has a prepared branch.
   bool is_at_rest() {
     const bool was_used = in_stock("SELECT count(*) FROM sqlite_schema WHERE name = 'vow_branch'") == "1";
     return in_orders("select count(*) from pg_prepared_xacts") == "0" && in_money("XA RECOVER").empty() &&
            (!was_used || in_stock("SELECT count(*) FROM vow_branch WHERE state = 'prepared'") == "0");
   }
-  // As many purchases as each of the databases knows; -1 if they disagree.
+  // Returns the number of purchases, or -1 if the databases disagree.
   int purchases() {
     const int orders = std::stoi(in_orders("select count(*) from purchase"));
-    const int coins = std::stoi(in_money("SELECT SUM(coins) FROM account"));
-    const int things = std::stoi(in_stock("SELECT things FROM shelf"));
+    const int coins = std::stoi(in_money("SELECT SUM(balance) FROM account"));
+    const int things = std::stoi(in_stock("SELECT quantity FROM shelf"));
     EXPECT_EQ(8 * coins_before - coins, 10 * orders);
     EXPECT_EQ(things_before - things, orders);
     return 8 * coins_before - coins == 10 * orders && things_before - things == orders ? orders : -1;
@@ -101,20 +101,20 @@ class MixedTest : public World {
   ShopPlaces places_;
 };
 
-TEST_F(MixedTest, APurchaseIsInAllThreeDatabases) {
+TEST_F(MixedTest, CommitsInAllDatabases) {
   Shop shop(places_);
   for (int nth = 0; nth < 9; ++nth) shop.buy(nth);
   EXPECT_EQ(purchases(), 9);
   EXPECT_TRUE(is_at_rest());
 }
 
-TEST_F(MixedTest, OrInNone) {
+TEST_F(MixedTest, RollsBackInAllDatabases) {
   Shop shop(places_);
   for (int nth = 0; nth < 3; ++nth) {
     EXPECT_THROW(shop.client().run("buy",
                                    [&](tx& in) {
                                      shop.buy(in, nth);
-                                     throw std::logic_error("changed my mind");
+                                     throw std::logic_error("application error");
                                    }),
                  std::logic_error);
   }
@@ -122,43 +122,43 @@ TEST_F(MixedTest, OrInNone) {
   EXPECT_TRUE(is_at_rest());
 }
 
-TEST_F(MixedTest, WhatOneDatabaseRefusesIsInNone) {
+TEST_F(MixedTest, FailureInOneDatabaseRollsBackAll) {
   Shop shop(places_);
   pqxx::connection orders(places_.orders);
   pqxx::nontransaction(orders).exec(
-      "alter table purchase add constraint few check (coins < 10) not valid; create temporary table t (x "
+      "alter table purchase add constraint few check (price_cents < 10) not valid; create temporary table t (x "
       "int)");
   EXPECT_ANY_THROW(shop.buy(1));
   EXPECT_EQ(purchases(), 0);
   EXPECT_TRUE(is_at_rest());
 }
 
-TEST_F(MixedTest, NoStatementWaitsForALockPastTheDeadline) {
+TEST_F(MixedTest, LockTimeoutIsCappedByDeadline) {
   vow::client client(options());
   postgres::resource orders(client, "orders-db",
                             [&] { return std::make_unique<pqxx::connection>(places_.orders); },
                             {.lock_timeout = 1h});
   mysql::resource money(client, "money-db", mysql::connect_to(money_of(places_)),
                         {.lock_wait = 1h, .accept = {}});
-  // On new connections, and on the same ones again.
+  // The first round uses new connections, the second reuses them.
   for (int round = 0; round < 2; ++round) {
     client.run("buy", {.timeout = 30s}, [&](tx& in) {
       const int wait_ms = orders.enlist(in)
                               .exec("select setting from pg_settings where name = 'lock_timeout'")[0][0]
                               .as<int>();
       EXPECT_LE(wait_ms, 30'000);
-      EXPECT_GT(wait_ms, 0) << "it waits for ever";
+      EXPECT_GT(wait_ms, 0) << "the lock timeout is disabled";
       const auto wait_s = mysql::run(money.enlist(in), "SELECT @@innodb_lock_wait_timeout")[0][0];
       EXPECT_LE(std::stoi(wait_s), 30);
     });
   }
 }
 
-// Another process has nothing of what the first one left, but its databases have.
-TEST_F(MixedTest, ARequestThatIsRepeatedElsewhereIsToldWhatIsPrepared) {
+// The second client has no state from the first, so it must find the branch in the database.
+TEST_F(MixedTest, DuplicateOnAnotherProcessFindsPreparedBranch) {
   Shop first(places_);
   ShopPlaces others = places_;
-  others.stock += "-2";  // one process has one connection to a file of SQLite's
+  others.stock += "-2";  // a process may open a SQLite file only once
   Shop second(others);
   vow::client caller(options("the caller"));
   for (const int nth : {0, 1}) {
@@ -170,10 +170,10 @@ TEST_F(MixedTest, ARequestThatIsRepeatedElsewhereIsToldWhatIsPrepared) {
       const reply answer = serve(first);
       try {
         (void)serve(second);
-        ADD_FAILURE() << "it is bought twice";
+        ADD_FAILURE() << "the purchase ran twice";
       } catch (const rolled_back& why) {
         EXPECT_EQ(why.code(), "VOW-5024");
-        EXPECT_THAT(why.what(), ::testing::HasSubstr("is prepared already, as vow." + in.xid()));
+        EXPECT_THAT(why.what(), ::testing::HasSubstr("is already prepared as vow." + in.xid()));
       }
       call.answered(answer.headers);
     });
@@ -181,7 +181,7 @@ TEST_F(MixedTest, ARequestThatIsRepeatedElsewhereIsToldWhatIsPrepared) {
   EXPECT_EQ(purchases(), 2);
 }
 
-TEST_F(MixedTest, ManyThreadsBuyAtOnce) {
+TEST_F(MixedTest, ConcurrentPurchasesAreAtomic) {
   Shop shop(places_);
   std::atomic<int> bought{0};
   std::vector<std::thread> threads;
@@ -203,7 +203,7 @@ TEST_F(MixedTest, ManyThreadsBuyAtOnce) {
   EXPECT_GT(bought, 10);
 }
 
-// A process that buys, or does something else until it is killed.
+// A child process that runs a workload until it is killed.
 class Buyer {
  public:
   explicit Buyer(const ShopPlaces& places, const char* program = VOW_BUYER, const char* how = nullptr) {
@@ -223,11 +223,11 @@ class Buyer {
   Buyer(const Buyer&) = delete;
   Buyer& operator=(const Buyer&) = delete;
 
-  // Returns once it has bought so many more.
+  // Waits for `more` further purchases.
   void wait_for(int more) {
     for (char one = 0; more > 0 && ::read(said_, &one, 1) == 1; --more) ++bought_;
   }
-  // With -9. Returns how many purchases it knew to be committed.
+  // Sends SIGKILL. Returns the number of acknowledged purchases.
   int kill() {
     if (process_ > 0) {
       ::kill(process_, SIGKILL);
@@ -245,7 +245,7 @@ class Buyer {
   int bought_ = 0;
 };
 
-TEST_F(MixedTest, WhatAKilledProcessLeavesIsEndedByTheNext) {
+TEST_F(MixedTest, RecoversBranchesOfKilledProcess) {
   int known = 0;
   for (int round = 0; round < 8; ++round) {
     Buyer buyer(places_);
@@ -256,18 +256,18 @@ TEST_F(MixedTest, WhatAKilledProcessLeavesIsEndedByTheNext) {
   EXPECT_TRUE(eventually([&] { return is_at_rest(); }));
   const int in_all = purchases();
   EXPECT_GE(in_all, known) << "an acknowledged purchase is lost";
-  EXPECT_LE(in_all, known + 8) << "at most the one under way each time is more";
+  EXPECT_LE(in_all, known + 8) << "each kill leaves at most one unacknowledged purchase";
 }
 
-// Sagas go through all three databases. Whoever is killed, each is done everywhere or undone everywhere, and no step takes
-// effect twice.
-TEST_F(MixedTest, SagasAreDoneOrUndoneWhoeverIsKilled) {
+// Despite crashes, each saga is completed or compensated in all three databases, and no step takes effect
+// twice.
+TEST_F(MixedTest, SagasAreAtomicAcrossCrashes) {
   const std::string table = "create table effect (saga varchar(50) not null, n int not null)";
   pqxx::connection orders(places_.orders);
   pqxx::nontransaction(orders).exec(table);
   in_money(table);
   in_stock(table);
-  const char* const told = std::getenv("VOW_KILLS");  // more, for a long run by hand
+  const char* const told = std::getenv("VOW_KILLS");  // for longer manual runs
   const int kills = told == nullptr ? 12 : std::atoi(told);
   int begun = 0;
   for (int round = 0; round < kills; ++round) {
@@ -295,11 +295,11 @@ TEST_F(MixedTest, SagasAreDoneOrUndoneWhoeverIsKilled) {
   for (const std::string& found : {in_orders(wrong), in_money(wrong), in_stock(wrong)}) EXPECT_EQ(found, "0");
   const auto count = std::stoi(in_orders("select count(*) " + done));
   EXPECT_GT(count, begun / 5);
-  EXPECT_LT(count, begun) << "some have turned back";
+  EXPECT_LT(count, begun) << "some sagas must have aborted";
   if (told != nullptr) std::printf("%d sagas, %d done\n", begun, count);
 }
 
-TEST_F(MixedTest, PurchasesOutliveTheDatabases) {
+TEST_F(MixedTest, SurvivesDatabaseCrashes) {
   Shop shop(places_);
   std::atomic<bool> stopping{false};
   std::atomic<int> bought{0};

@@ -1,6 +1,6 @@
-// A process that reserves goods and dies: `reserver WHEN TIMEOUT_MS COORDINATORS ORDERS MONEY_SOCKET
-// MONEY_DATABASE STOCK`, at once after (`attempt`), or once it is decided that they are handed out
-// (`confirm`). It says its transaction's name.
+// Reserves goods, prints its xid, and crashes either right after the try (WHEN is `attempt`) or after the
+// commit decision (`confirm`).
+// Usage: reserver WHEN TIMEOUT_MS COORDINATORS ORDERS MONEY_SOCKET MONEY_DATABASE STOCK
 #include <csignal>
 #include <cstdlib>
 

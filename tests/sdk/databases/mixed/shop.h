@@ -1,4 +1,4 @@
-// A shop whose order, money and stock are in three databases of three kinds.
+// A shop with orders in PostgreSQL, money in MariaDB and stock in SQLite.
 #pragma once
 
 #include <memory>
@@ -12,13 +12,13 @@
 
 namespace vow::sdk {
 
-// Where they are; each kept by its server, or in its file.
+// Addresses of the coordinator and the databases.
 struct ShopPlaces {
-  std::string coordinators;  // with commas between
-  std::string orders;        // a connection string of PostgreSQL
-  std::string money_socket;  // MariaDB's
+  std::string coordinators;  // comma-separated
+  std::string orders;        // PostgreSQL connection string
+  std::string money_socket;  // MariaDB socket
   std::string money_database;
-  std::string stock;  // a file
+  std::string stock;  // SQLite file
 };
 
 inline client_options client_of(const ShopPlaces& places) {
@@ -51,8 +51,7 @@ class Shop {
         money_(client_, "money-db", mysql::connect_to(money_of(places))),
         stock_(client_, "stock-db", places.stock) {}
 
-  // One thing for ten coins; the first one of the three that is used differs, so that nothing hangs on the
-  // order.
+  // Buys one item for 10 cents. `index` rotates the order in which the databases are used.
   void buy(int nth) {
     client_.run("buy", [&](tx& in) { buy(in, nth); });
   }
@@ -60,16 +59,16 @@ class Shop {
     for (int step = 0; step < 3; ++step) {
       switch ((nth + step) % 3) {
         case 0:
-          orders_.enlist(in).exec("insert into purchase (coins) values (10)");
+          orders_.enlist(in).exec("insert into purchase (price_cents) values (10)");
           break;
         case 1:
           mysql::run(money_.enlist(in),
-                     "UPDATE account SET coins = coins - 10 WHERE id = " + std::to_string(nth % 8));
+                     "UPDATE account SET balance = balance - 10 WHERE id = " + std::to_string(nth % 8));
           break;
         default:
-          if (sqlite3_exec(stock_.enlist(in), "UPDATE shelf SET things = things - 1", nullptr, nullptr,
+          if (sqlite3_exec(stock_.enlist(in), "UPDATE shelf SET quantity = quantity - 1", nullptr, nullptr,
                            nullptr) != SQLITE_OK)
-            throw std::runtime_error("the stock cannot be changed");
+            throw std::runtime_error("cannot update the stock");
       }
     }
   }

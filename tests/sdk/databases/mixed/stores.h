@@ -1,6 +1,5 @@
-// Three stores, in databases of three kinds, each with goods that are free or reserved. An action in each
-// reserves goods, and then hands them out or puts them back; beside it notes are written in branches of the
-// databases' own.
+// One store each in PostgreSQL, MariaDB and SQLite. A TCC action reserves goods, then ships or releases them.
+// Notes are written in XA branches of the same databases.
 #pragma once
 
 #include <array>
@@ -30,7 +29,7 @@ inline void in_sqlite(sqlite3* on, const std::string& sql) {
 
 class Stores {
  public:
-  // Called before goods are handed out.
+  // Called before each confirm.
   using Confirming = std::function<void()>;
 
   Stores(

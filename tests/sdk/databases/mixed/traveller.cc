@@ -1,7 +1,8 @@
-// A process that begins sagas, and does their steps in databases of three kinds, until it is killed: `traveller COORDINATORS
-// ORDERS MONEY_SOCKET MONEY_DATABASE STOCK [rest]`. It says "." for each saga that has begun. With `rest` it begins none.
+// Starts sagas and executes their steps in three databases until it is killed. Prints "." for each saga
+// started. With `rest`, it only executes steps.
+// Usage: traveller COORDINATORS ORDERS MONEY_SOCKET MONEY_DATABASE STOCK [rest]
 //
-// A step leaves a row with 1 in the table `effect`, and undoing it one with -1. Some steps refuse, and some fail.
+// A step inserts 1 into the table `effect`, and its compensation inserts -1. Steps refuse or fail at random.
 #include <algorithm>
 #include <chrono>
 #include <random>
@@ -27,29 +28,29 @@ void add_step(Resource& on, Run run) {
   const auto leave = [run](const char* effect) {
     return [=](auto&& db, const branch_info& about, std::string&) {
       const bool is_to_do = *effect != '-';
-      if (is_to_do && draw(12) == 0) throw vow::refused("no way");
+      if (is_to_do && draw(12) == 0) throw vow::refused("injected refusal");
       run(db, "insert into effect values ('" + about.xid + "', " + effect + ")");
-      if (draw(12) == 0) throw std::runtime_error("a flat tyre");
+      if (draw(12) == 0) throw std::runtime_error("injected error");
     };
   };
   on.saga_step("go", leave("1"), leave("-1"));
 }
 
-// One transaction in two of them.
+// Registers a step that is one transaction across two databases.
 void add_pair(vow::postgres::resource& on, vow::mysql::resource& money, vow::sqlite::resource& stock) {
   const auto leave = [&](const char* effect) {
     return [&, effect](vow::tx& in, const branch_info& about, std::string&) {
       const std::string sql = "insert into effect values ('" + about.xid + "', " + effect + ")";
       vow::mysql::run(money.enlist(in), sql);
-      if (draw(12) == 0) throw std::runtime_error("a flat tyre");
+      if (draw(12) == 0) throw std::runtime_error("injected error");
       vow::sdk::stores::in_sqlite(stock.enlist(in), sql);
-      if (*effect != '-' && draw(12) == 0) throw vow::refused("no way");
+      if (*effect != '-' && draw(12) == 0) throw vow::refused("injected refusal");
     };
   };
   on.saga_transaction("pair", leave("1"), leave("-1"));
 }
 
-// Each database once, in any order; now and then one step is the pivot.
+// Returns steps that use each database once, in random order.
 std::vector<std::string> drawn_steps() {
   std::vector<std::string> steps{"orders-db/go", "money-db/go", "stock-db/go"};
   if (draw(3) == 0) steps = {"orders-db/go", "orders-db/pair"};
@@ -62,14 +63,14 @@ std::string drawn_list() {
   std::uint32_t i = 0;
   for (const std::string& call : drawn_steps()) {
     steps += (i == 0 ? "" : ",") + std::string(R"({"name":"s)") + std::to_string(i) + R"(","call":")" + call +
-             R"(","retry":{"attempts":4,"first_pause":"5ms","longest_pause":"200ms"})" +
+             R"(","retry":{"max_attempts":4,"first_pause":"5ms","longest_pause":"200ms"})" +
              (i == pivot ? R"(,"pivot":true})" : "}");
     ++i;
   }
   return R"({"name":"journey","timeout":"20s","steps":[)" + steps + "]}";
 }
 
-// The same, as a function that may change its mind.
+// Runs a similar saga as a function that sometimes throws.
 void go_as_function(vow::client& client) {
   try {
     client.saga("journey", {.timeout = std::chrono::seconds(20)}, [](vow::saga& journey) {
@@ -77,7 +78,7 @@ void go_as_function(vow::client& client) {
       const std::vector<std::string> steps = drawn_steps();
       for (const std::string& call : steps) {
         (void)journey.step("go", {.call = call, .pivot = call == steps.back() && draw(2) == 0});
-        if (draw(20) == 0) throw std::runtime_error("no more money");
+        if (draw(20) == 0) throw std::runtime_error("injected error");
       }
     });
   } catch (const std::exception&) {

@@ -1,4 +1,4 @@
-# Imported targets are known only to the folder that looks for them.
+# Imported targets are visible only in the directory that finds them.
 pkg_check_modules(libmariadb REQUIRED IMPORTED_TARGET libmariadb)
 
 # A real MariaDB server for tests.

@@ -1,4 +1,4 @@
-// Actions whose records MariaDB keeps.
+// Runs the action contract tests on MariaDB.
 #include "tests/sdk/databases/mysql/fixture.h"
 #include "tests/sdk/tcc/contract.h"
 

@@ -1,4 +1,4 @@
-// Work that is all of its transaction: committed in one phase, with a row that tells.
+// Tests one-phase commit, whose outcome is recorded in vow_branch.
 #include <thread>
 
 #include <gmock/gmock.h>
@@ -32,25 +32,25 @@ class Alone : public OnSharedServer {
     xid.sequence = ++sequence;
     return {to_string(xid), "payments", 7};
   }
-  // Empty: there is none.
+  // Returns the state of the branch's row, or an empty string if there is none.
   [[nodiscard]] std::string row(const preparation& as) const {
     const rows found = database_.sql("SELECT state FROM vow_branch WHERE xid='" + as.xid + "'");
     return found.empty() ? std::string() : found[0][0];
   }
 };
 
-TEST_F(Alone, IsCommittedWithItsRowAndNothingPrepared) {
+TEST_F(Alone, CommitsWithRowAndWithoutPrepare) {
   const preparation as = of_now();
   const auto branch = database_.paid(as);
   branch->commit_alone(as);
   EXPECT_EQ(database_.cents(1), "99");
   EXPECT_EQ(row(as), "committed");
   EXPECT_THAT(database_.prepared(), Not(Contains(as)));
-  EXPECT_EQ(database_.served().idle(), 1u) << "its connection is of use again";
+  EXPECT_EQ(database_.served().idle(), 1u) << "the connection must be reusable";
   EXPECT_EQ(error_of([&] { (void)db(*branch); }).code(), "VOW-5247");
 }
 
-TEST_F(Alone, LeavesNoRowIfItOnlyRead) {
+TEST_F(Alone, ReadOnlyLeavesNoRow) {
   const preparation as = of_now();
   const auto branch = database_.work(as);
   run(db(*branch), "SELECT * FROM accounts");
@@ -59,8 +59,8 @@ TEST_F(Alone, LeavesNoRowIfItOnlyRead) {
   EXPECT_EQ(row(as), "");
 }
 
-TEST_F(Alone, IsPreparedAsUsualWhereThereIsNoTable) {
-  if (!sessions_keep_what_is_prepared()) GTEST_SKIP() << "there is always one";
+TEST_F(Alone, FallsBackToPrepareWithoutTable) {
+  if (!sessions_keep_what_is_prepared()) GTEST_SKIP() << "the table always exists on MySQL";
   const Database without(shared_server());
   without.served().records()->look_for_table();
   const auto branch = without.paid(of_now());
@@ -70,14 +70,14 @@ TEST_F(Alone, IsPreparedAsUsualWhereThereIsNoTable) {
   EXPECT_EQ(without.cents(1), "99");
 }
 
-TEST_F(Alone, IsFoundPossibleByAProcessThatComesLater) {
+TEST_F(Alone, NewProcessDetectsTable) {
   const auto later = database_.serve({});
   EXPECT_FALSE(later->records()->is_there());
   later->records()->look_for_table();
   EXPECT_TRUE(later->records()->is_there());
 }
 
-TEST_F(Alone, FindsItsTableThoughTheWorkWentToAnotherDatabase) {
+TEST_F(Alone, FindsTableAfterUseStatement) {
   const preparation as = of_now();
   const auto branch = database_.paid(as);
   run(db(*branch), "USE mysql");
@@ -86,7 +86,7 @@ TEST_F(Alone, FindsItsTableThoughTheWorkWentToAnotherDatabase) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(Alone, IsNotCommittedAfterItsDeadline) {
+TEST_F(Alone, RejectsCommitAfterDeadline) {
   const preparation as = of_now(-1ms);
   const auto branch = database_.paid(as);
   EXPECT_EQ(error_of([&] { branch->commit_alone(as); }).code(), "VOW-5272");
@@ -94,7 +94,7 @@ TEST_F(Alone, IsNotCommittedAfterItsDeadline) {
   EXPECT_EQ(row(as), "");
 }
 
-TEST_F(Alone, IsNotCommittedAfterSomebodyHasSettledThatItIsNot) {
+TEST_F(Alone, RejectsCommitAfterResolvedAsRolledBack) {
   const preparation as = of_now();
   const auto branch = database_.paid(as);
   EXPECT_EQ(record::settle_alone(*database_.served().records(), as), outcome::rolled_back);
@@ -103,7 +103,7 @@ TEST_F(Alone, IsNotCommittedAfterSomebodyHasSettledThatItIsNot) {
   EXPECT_EQ(row(as), "cancelled");
 }
 
-TEST_F(Alone, IsToldToTryAgainAfterADeadlock) {
+TEST_F(Alone, DeadlockIsRetryable) {
   const preparation one = of_now();
   const auto branch = database_.paid(one, 1);
   const auto other = database_.paid(of_now(), 2);
@@ -137,7 +137,7 @@ class AloneOverACutConnection : public Alone {
       connections(through_proxy()), options{.lock_wait = 1s, .release_wait = 3s, .accept = {}});
 };
 
-TEST_F(AloneOverACutConnection, IsCommittedIfTheServerDidIt) {
+TEST_F(AloneOverACutConnection, CommitsWhenResponseIsLost) {
   const preparation as = of_now();
   const auto branch = paid(as);
   proxy_.cut_at("XA COMMIT", Cut::after_the_server, Notice::at_once);
@@ -146,7 +146,7 @@ TEST_F(AloneOverACutConnection, IsCommittedIfTheServerDidIt) {
   EXPECT_EQ(row(as), "committed");
 }
 
-TEST_F(AloneOverACutConnection, IsRolledBackIfTheServerNeverHeardOfIt) {
+TEST_F(AloneOverACutConnection, RollsBackWhenRequestIsLost) {
   const preparation as = of_now();
   const auto branch = paid(as);
   proxy_.cut_at("XA COMMIT", Cut::before_the_server, Notice::at_once);
@@ -154,11 +154,11 @@ TEST_F(AloneOverACutConnection, IsRolledBackIfTheServerNeverHeardOfIt) {
   EXPECT_EQ(why.code(), "VOW-5230");
   EXPECT_TRUE(why.retryable());
   EXPECT_EQ(database_.cents(1), "100");
-  EXPECT_EQ(row(as), "cancelled") << "it can never be committed any more";
+  EXPECT_EQ(row(as), "cancelled") << "the row must prevent a later commit";
 }
 
-// The server holds the session, which may yet commit: nobody can say.
-TEST_F(AloneOverACutConnection, IsInDoubtWhileTheServerDoesNotNotice) {
+// The server still has the session, which could yet commit.
+TEST_F(AloneOverACutConnection, InDoubtUntilServerNoticesDisconnect) {
   const preparation as = of_now();
   const auto branch = paid(as);
   proxy_.cut_at("XA COMMIT", Cut::before_the_server, Notice::when_told);
@@ -168,7 +168,7 @@ TEST_F(AloneOverACutConnection, IsInDoubtWhileTheServerDoesNotNotice) {
   EXPECT_EQ(database_.cents(1), "100");
 }
 
-TEST_F(AloneOverACutConnection, LeavesNothingIfItWasCutBefore) {
+TEST_F(AloneOverACutConnection, LeavesNothingWhenCutBeforeCommit) {
   const preparation as = of_now();
   const auto branch = paid(as);
   proxy_.cut_at("insert into `", Cut::before_the_server, Notice::at_once);

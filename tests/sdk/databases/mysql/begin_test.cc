@@ -1,4 +1,4 @@
-// A request that is repeated: its branch is not worked on twice, nor does it wait behind itself.
+// Tests that a duplicate request neither repeats the work nor blocks on the original.
 #include <atomic>
 #include <thread>
 
@@ -13,7 +13,7 @@ namespace {
 class Repetition : public OnSharedServer {
  protected:
   enum class result : std::uint8_t { begun, there_already, another_is_at_it };
-  // Of the same branch, with a nonce of its own.
+  // Begins the same branch with a new nonce.
   [[nodiscard]] result again(const preparation& of) {
     try {
       last_ = begin(database_.served(), new_preparation(of));
@@ -27,11 +27,11 @@ class Repetition : public OnSharedServer {
     }
   }
 
-  std::unique_ptr<branch> last_;  // that was begun
-  preparation found_;             // that was there already
+  std::unique_ptr<branch> last_;  // the last branch begun
+  preparation found_;             // the existing preparation
 };
 
-TEST_F(Repetition, WhileTheFirstIsAtWorkIsToldSo) {
+TEST_F(Repetition, RejectedWhileOriginalIsActive) {
   const preparation as = new_preparation();
   const auto first = database_.paid(as);
   EXPECT_EQ(again(as), result::another_is_at_it);
@@ -39,7 +39,7 @@ TEST_F(Repetition, WhileTheFirstIsAtWorkIsToldSo) {
   first->rollback();
 }
 
-TEST_F(Repetition, OfAPreparedBranchIsGivenItsPreparation) {
+TEST_F(Repetition, ReturnsExistingPreparation) {
   const preparation as = new_preparation();
   const auto first = database_.prepared_payment(as);
   EXPECT_EQ(again(as), result::there_already);
@@ -47,14 +47,14 @@ TEST_F(Repetition, OfAPreparedBranchIsGivenItsPreparation) {
   first->commit();
 }
 
-TEST_F(Repetition, FindsItAlsoAfterTheProcessThatPreparedItIsGone) {
+TEST_F(Repetition, FindsPreparationOfExitedProcess) {
   const preparation as = new_preparation();
   { const auto first = database_.prepared_payment(as); }
   ASSERT_TRUE(eventually([&] { return again(as) == result::there_already; }));
   database_.served().rollback_prepared(as);
 }
 
-TEST_F(Repetition, AfterTheEndBegins) {
+TEST_F(Repetition, BeginsAfterOriginalFinishes) {
   const preparation as = new_preparation();
   database_.prepared_payment(as)->commit();
   EXPECT_EQ(again(as), result::begun);
@@ -62,13 +62,13 @@ TEST_F(Repetition, AfterTheEndBegins) {
   EXPECT_EQ(again(as), result::begun);
 }
 
-TEST_F(Repetition, AfterAReadOnlyOrUnfinishedFirstBegins) {
+TEST_F(Repetition, BeginsAfterOriginalIsAbandoned) {
   const preparation as = new_preparation();
   { const auto lost = database_.paid(as); }
   ASSERT_TRUE(eventually([&] { return again(as) == result::begun; }));
 }
 
-TEST_F(Repetition, OfOtherBranchesDoesNotCount) {
+TEST_F(Repetition, IgnoresOtherBranches) {
   const preparation as = new_preparation();
   const auto first = database_.prepared_payment(as, 1);
   preparation sibling = new_preparation(as);
@@ -79,7 +79,7 @@ TEST_F(Repetition, OfOtherBranchesDoesNotCount) {
   second->commit();
 }
 
-TEST_F(Repetition, OfManyAtOnceOneAloneDoesTheWork) {
+TEST_F(Repetition, OnlyOneConcurrentDuplicateRuns) {
   constexpr int requests = 12;
   for (int round = 0; round < 10; ++round) {
     const preparation as = new_preparation();

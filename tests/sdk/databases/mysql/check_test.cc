@@ -1,4 +1,4 @@
-// What is found about servers that cannot keep a vow, and what recovery sees.
+// Tests the server configuration checks, the recovery lock and branch ages.
 
 #include "participant-sdk/databases/mysql/check.h"
 
@@ -40,12 +40,12 @@ std::vector<finding> found_in(const Database& database) {
 
 class Check : public OnSharedServer {};
 
-TEST_F(Check, FindsNothingOnASoundServer) {
+TEST_F(Check, FindsNothingOnValidServer) {
   EXPECT_THAT(codes(found_in(database_)), IsEmpty());
   refuse_unusable(found_in(database_), {}, "shop");
 }
 
-TEST_F(Check, FindsTablesThatCannotBeRolledBack) {
+TEST_F(Check, FindsNonTransactionalTables) {
   database_.sql("CREATE TABLE notes (k INT) ENGINE=MyISAM");
   const auto found = found_in(database_);
   ASSERT_THAT(codes(found), ElementsAre("VOW-5136"));
@@ -53,7 +53,7 @@ TEST_F(Check, FindsTablesThatCannotBeRolledBack) {
   refuse_unusable(found, {}, "shop");
 }
 
-TEST_F(Check, FindsThatTheUserMayNotSeeWhatIsReadOnly) {
+TEST_F(Check, FindsMissingProcessPrivilege) {
   database_.sql("CREATE USER IF NOT EXISTS clerk");
   database_.sql("GRANT ALL ON *.* TO clerk");
   database_.sql("REVOKE PROCESS ON *.* FROM clerk");
@@ -68,7 +68,7 @@ TEST_F(Check, FindsThatTheUserMayNotSeeWhatIsReadOnly) {
   begun->rollback();
 }
 
-TEST(CheckOfAServer, RefusesOneThatLosesCommitsUnlessThatIsAccepted) {
+TEST(ServerCheck, RejectsNonDurableServerUnlessIgnored) {
   vow::testing::MysqlServer server(
       {.innodb_flush_log_at_trx_commit = 2,
        .arguments = {"--log-bin=log", "--sync-binlog=0", "--default-storage-engine=MyISAM"}});
@@ -81,7 +81,7 @@ TEST(CheckOfAServer, RefusesOneThatLosesCommitsUnlessThatIsAccepted) {
   refuse_unusable(found, {.accept = {"VOW-5132"}}, "shop");
 }
 
-TEST(CheckOfAServer, KnowsWhichSettingsAndVersionsMakeVotesWorthless) {
+TEST(ServerCheck, FindsUnsafeSettingsAndVersions) {
   EXPECT_THAT(codes(judge(sound, recent)), IsEmpty());
   EXPECT_THAT(judged("wsrep_on", "ON"), ElementsAre("VOW-5131"));
   EXPECT_THAT(judged("innodb_flush_log_at_trx_commit", "0"), ElementsAre("VOW-5132"));
@@ -99,7 +99,7 @@ TEST(CheckOfAServer, KnowsWhichSettingsAndVersionsMakeVotesWorthless) {
 
 class Recovery : public OnSharedServer {};
 
-TEST_F(Recovery, OneInstanceOfADatabaseIsAtItAtATime) {
+TEST_F(Recovery, LockIsExclusivePerDatabase) {
   const Database other(shared_server());
   const auto again = database_.serve({.accept = {}});
   int ran = 0;
@@ -115,7 +115,7 @@ TEST_F(Recovery, OneInstanceOfADatabaseIsAtItAtATime) {
   EXPECT_EQ(ran, 4);
 }
 
-TEST(Sightings, AreAsOldAsTheyAreKnown) {
+TEST(BranchAges, AgeCountsFromFirstObservation) {
   sightings seen;
   const preparation one = new_preparation();
   const preparation other = new_preparation();

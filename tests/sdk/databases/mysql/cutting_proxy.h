@@ -1,6 +1,5 @@
-// A proxy of the loopback that cuts a connection at a statement of the test's choice, as networks do: before
-// the server has got it, or after the server has done it and before its answer arrives. The server's end may
-// stay open, so that the server does not notice.
+// A loopback proxy that cuts a connection at a chosen statement, either before the server receives it or
+// before its response arrives. It can keep the server's side open, so that the server does not notice.
 #pragma once
 
 #include <atomic>
@@ -56,7 +55,7 @@ class CuttingProxy {
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
 
-  // The next statement that begins with `text` is the last one of its connection.
+  // Cuts the connection that next sends a statement starting with `text`.
   void cut_at(std::string text, Cut where, Notice notice) {
     const std::lock_guard lock(mutex_);
     text_ = std::move(text);
@@ -113,7 +112,7 @@ class CuttingProxy {
     return size > 0 && ::send(to, bytes, static_cast<std::size_t>(size), MSG_NOSIGNAL) == size;
   }
 
-  // False: it is cut, or over.
+  // Forwards a request. Returns false if the connection is cut or closed.
   bool pass_request(Pair& pair) {
     char bytes[1 << 16];
     const ssize_t size = ::recv(pair.client, bytes, sizeof bytes, 0);
@@ -141,8 +140,8 @@ class CuttingProxy {
   const std::string server_socket_;
   int listener_ = -1;
   std::uint16_t port_ = 0;
-  std::vector<Pair> pairs_;  // the thread alone
-  std::mutex mutex_;         // guards what follows
+  std::vector<Pair> pairs_;  // used only by thread_
+  std::mutex mutex_;         // guards the members below
   std::string text_;
   Cut where_ = Cut::before_the_server;
   Notice notice_ = Notice::at_once;

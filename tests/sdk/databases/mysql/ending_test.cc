@@ -1,5 +1,4 @@
-// Who may end a prepared branch, and what is made of the server's answers: NOTA never means finished by
-// itself.
+// Tests phase two by name. XAER_NOTA alone must never be taken to mean that a branch is finished.
 #include <csignal>
 #include <string>
 #include <thread>
@@ -23,7 +22,7 @@ using ::testing::Not;
 class EndingByName : public OnSharedServer {
  protected:
   void end(const preparation& which, ending how) { end_by_name(database_.served(), which, how); }
-  // As a client's workers do it: again, as long as the session that prepared it may still be there.
+  // Retries like the client's workers, for as long as the preparing session may still exist.
   bool commit_at_last(const preparation& which) {
     return eventually([&] {
       try {
@@ -37,8 +36,8 @@ class EndingByName : public OnSharedServer {
   }
 };
 
-// Administrators write all the same, so the branch is of a user who is none.
-TEST_F(EndingByName, AServerThatBecomesReadOnlyRefusesWorkAndKeepsItsVow) {
+// Uses an unprivileged user, because read_only does not apply to administrators.
+TEST_F(EndingByName, ReadOnlyServerKeepsPreparedBranch) {
   database_.sql("CREATE USER IF NOT EXISTS shop@localhost");
   database_.sql("GRANT CREATE, SELECT, INSERT, UPDATE, DELETE, PROCESS ON *.* TO shop@localhost");
   if (!sessions_keep_what_is_prepared()) database_.sql("GRANT XA_RECOVER_ADMIN ON *.* TO shop@localhost");
@@ -56,7 +55,7 @@ TEST_F(EndingByName, AServerThatBecomesReadOnlyRefusesWorkAndKeepsItsVow) {
   database_.sql("SET GLOBAL read_only = 1");
   const error why = error_of([&] { (void)pay(new_preparation()); });
   EXPECT_THAT(why.what(), HasSubstr("read-only"));
-  EXPECT_FALSE(why.retryable()) << "another attempt ends no better";
+  EXPECT_FALSE(why.retryable()) << "a retry cannot succeed";
   try {
     vowed->commit();
   } catch (const error& later) {
@@ -68,7 +67,7 @@ TEST_F(EndingByName, AServerThatBecomesReadOnlyRefusesWorkAndKeepsItsVow) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(EndingByName, ABranchThatALivingSessionHoldsIsNotTakenForFinished) {
+TEST_F(EndingByName, AttachedBranchIsNotFinished) {
   if (!sessions_keep_what_is_prepared()) GTEST_SKIP();
   const preparation as = new_preparation();
   const auto held = database_.prepared_payment(as);
@@ -84,8 +83,8 @@ TEST_F(EndingByName, ABranchThatALivingSessionHoldsIsNotTakenForFinished) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-// As above, but only XA RECOVER can tell.
-TEST_F(EndingByName, NorOneOfASessionThatTookNoLock) {
+// Without the named lock, only XA RECOVER reveals the branch.
+TEST_F(EndingByName, AttachedBranchWithoutLockIsNotFinished) {
   if (!sessions_keep_what_is_prepared()) GTEST_SKIP();
   const preparation as = new_preparation();
   const session other = database_.connect();
@@ -101,7 +100,7 @@ TEST_F(EndingByName, NorOneOfASessionThatTookNoLock) {
   EXPECT_EQ(database_.cents(1), "7");
 }
 
-TEST_F(EndingByName, WhatWasFinishedBeforeIsFinished) {
+TEST_F(EndingByName, CommitIsIdempotent) {
   const preparation as = new_preparation();
   database_.prepared_payment(as)->commit();
   end(as, ending::commit);
@@ -109,9 +108,9 @@ TEST_F(EndingByName, WhatWasFinishedBeforeIsFinished) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(EndingByName, RollingBackWhatIsNotThereIsNoError) { end(new_preparation(), ending::rollback); }
+TEST_F(EndingByName, RollbackOfUnknownBranchSucceeds) { end(new_preparation(), ending::rollback); }
 
-TEST_F(EndingByName, NothingFoundOnAnotherServerIsNotFinished) {
+TEST_F(EndingByName, MissingOnOtherServerIsUnknown) {
   const preparation as = new_preparation();
   database_.prepared_payment(as)->commit();
   const error why = error_of([&] { end_by_name(database_.served(), as, ending::commit, "another server"); });
@@ -120,8 +119,8 @@ TEST_F(EndingByName, NothingFoundOnAnotherServerIsNotFinished) {
   EXPECT_EQ(why.outcome(), outcome::unknown);
 }
 
-// A replica has a number of its own. Of all that tells servers apart, it alone can be changed while one runs.
-TEST_F(EndingByName, NothingFoundOnAReplicaThatTookOverIsNotFinished) {
+// Simulates a replica by changing server_id, the only part of the identity that can change at run time.
+TEST_F(EndingByName, MissingOnPromotedReplicaIsUnknown) {
   const preparation as = new_preparation();
   database_.prepared_payment(as)->commit();
   const std::string number = database_.sql("SELECT @@GLOBAL.server_id")[0][0];
@@ -132,7 +131,7 @@ TEST_F(EndingByName, NothingFoundOnAReplicaThatTookOverIsNotFinished) {
   EXPECT_NO_THROW(end(as, ending::commit));
 }
 
-TEST_F(EndingByName, AnyoneEndsItOnceItsBranchObjectIsGone) {
+TEST_F(EndingByName, FinishesAfterBranchObjectIsDestroyed) {
   for (const ending how : {ending::rollback, ending::commit}) {
     const preparation as = new_preparation();
     { const auto left = database_.prepared_payment(as); }
@@ -144,8 +143,8 @@ TEST_F(EndingByName, AnyoneEndsItOnceItsBranchObjectIsGone) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-// For a moment the server has given up the branch of a session that ends, and its storage engine has not.
-TEST_F(EndingByName, NoneIsCalledEndedThatTheStorageEngineStillHolds) {
+// When a session ends, the server releases its branch slightly before InnoDB does.
+TEST_F(EndingByName, WaitsForInnodbToReleaseBranch) {
   constexpr int all = 60;
   database_.sql("CREATE TABLE paid (id INT PRIMARY KEY) ENGINE=InnoDB");
   std::vector<session> sessions;
@@ -169,7 +168,7 @@ TEST_F(EndingByName, NoneIsCalledEndedThatTheStorageEngineStillHolds) {
   EXPECT_EQ(database_.sql("SELECT COUNT(*) FROM paid")[0][0], std::to_string(all));
 }
 
-TEST_F(EndingByName, ABranchThatOnlyLockedIsFinishedAfterItsSession) {
+TEST_F(EndingByName, FinishesLockOnlyBranchAfterSessionEnds) {
   const preparation as = new_preparation();
   {
     const auto reader = database_.work(as);
@@ -180,8 +179,8 @@ TEST_F(EndingByName, ABranchThatOnlyLockedIsFinishedAfterItsSession) {
   EXPECT_THAT(database_.prepared(), Not(Contains(as)));
 }
 
-// A child process prepares and is killed; this one ends it as soon as the server has let go.
-TEST_F(EndingByName, APreparedBranchSurvivesItsProcess) {
+// A child process prepares and is killed; the parent commits once the server releases the branch.
+TEST_F(EndingByName, PreparedBranchSurvivesProcess) {
   const preparation as = new_preparation();
   const pid_t child = ::fork();
   if (child == 0) {
@@ -201,7 +200,7 @@ TEST_F(EndingByName, APreparedBranchSurvivesItsProcess) {
   EXPECT_EQ(database_.cents(1), "42");
 }
 
-TEST_F(EndingByName, AForkedChildDoesNotEndTheSessionsOfItsParent) {
+TEST_F(EndingByName, ForkedChildKeepsParentSessions) {
   auto branch = database_.prepared_payment(new_preparation());
   const pid_t child = ::fork();
   if (child == 0) {
@@ -210,10 +209,10 @@ TEST_F(EndingByName, AForkedChildDoesNotEndTheSessionsOfItsParent) {
   }
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
   branch->commit();
-  EXPECT_EQ(database_.served().idle(), 1u) << "the session had to be given up";
+  EXPECT_EQ(database_.served().idle(), 1u) << "the session was closed";
 }
 
-TEST_F(EndingByName, OthersTransactionsAreNeitherListedNorTouched) {
+TEST_F(EndingByName, IgnoresForeignTransactions) {
   const preparation as = new_preparation();
   const std::vector<std::string> others = {"'" + as.name() + "','',1",  // another format
                                            "'" + as.name().substr(0, 9) + "','" + as.name().substr(9) + "'," +
@@ -234,7 +233,7 @@ TEST_F(EndingByName, OthersTransactionsAreNeitherListedNorTouched) {
   for (const int id : {1, 2, 3}) EXPECT_EQ(database_.cents(id), "0");
 }
 
-TEST_F(EndingByName, ItNeedsNoConnectionOfThePool) {
+TEST_F(EndingByName, NeedsNoPooledConnection) {
   const auto pool =
       database_.serve({.connections_max = 1, .connection_wait = 1ms, .release_wait = 5s, .accept = {}});
   const preparation left = new_preparation();

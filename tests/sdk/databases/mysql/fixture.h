@@ -1,4 +1,4 @@
-// A real server, a database of the test's own with a table of accounts, and words for what tests do there.
+// Fixture with a real server and a private database that contains a table of accounts.
 #pragma once
 
 #include <atomic>
@@ -28,10 +28,10 @@ namespace vow::mysql {
 
 using namespace std::chrono_literals;
 
-// A server shows its transactions anew when nobody has looked at them for a tenth of a second.
+// The server refreshes innodb_trx only after it has gone unread for 100 ms.
 inline constexpr auto view_age = 150ms;
 
-// Of a transaction of its own, unless `like` gives one.
+// Returns a preparation with a new nonce, and with a new xid unless `like` provides one.
 inline preparation new_preparation(const preparation& like = {}) {
   static std::atomic<std::uint32_t> sequence = 0;
   static thread_local std::mt19937_64 random(std::random_device{}());
@@ -47,7 +47,7 @@ inline preparation new_preparation(const preparation& like = {}) {
           (random() & 0xffffffffff) | 1};
 }
 
-// The error that `doing` throws; a failed test if it throws none.
+// Returns the error that `operation` throws. Fails the test if it does not throw.
 inline error error_of(const std::function<void()>& doing) {
   try {
     doing();
@@ -58,12 +58,12 @@ inline error error_of(const std::function<void()>& doing) {
   return error({.code = {}, .what = {}, .hint = {}, .xid = {}});
 }
 
-// What the program works with.
+// Returns the application's handle.
 inline MYSQL* db(branch& of) { return static_cast<MYSQL*>(of.handle()); }
 inline MYSQL* db(const session& of) { return static_cast<MYSQL*>(of.connection().begin_work()); }
 
 inline MYSQL* db(const server::lease& of) { return db(*of); }
-// The server's error number; 0: none.
+// Returns the server's error code, or 0 on success.
 inline unsigned try_run(MYSQL* on, const std::string& sql) {
   try {
     (void)connection::answer_to(on, sql);
@@ -73,7 +73,7 @@ inline unsigned try_run(MYSQL* on, const std::string& sql) {
   }
 }
 
-// Of a request that may be repeated.
+// Begins a branch with duplicate detection.
 inline std::unique_ptr<branch> begin(server& at, const preparation& as,
                                      server::instant deadline = server::instant::max()) {
   return at.begin({.as = as, .deadline = deadline, .may_be_repeated = true});
@@ -84,10 +84,10 @@ inline std::unique_ptr<branch> begin(const std::unique_ptr<server>& at, const pr
   return begin(*at, as, deadline);
 }
 
-// For tests of what only MariaDB does: there the session that has prepared a branch keeps it.
+// Returns true on MariaDB, where a prepared branch stays attached to its session.
 inline bool sessions_keep_what_is_prepared() { return vow::testing::MysqlServer::is_mariadb(); }
 
-// A database on a server, as one process uses it.
+// A test database and the adapter that serves it.
 class Database {
  public:
   explicit Database(vow::testing::MysqlServer& server, options with = {.release_wait = 3s, .accept = {}})
@@ -105,13 +105,13 @@ class Database {
     here.statement_timeout = 20s;
     return here;
   }
-  // As another process does.
+  // Opens a separate adapter, as another process would.
   [[nodiscard]] std::unique_ptr<mysql::server> serve(const options& with) const {
     return std::make_unique<mysql::server>(connections(connect_to(where())), with);
   }
   [[nodiscard]] mysql::server& served() const { return *served_; }
   [[nodiscard]] session connect() const { return session(connections(connect_to(where()))()); }
-  // On a connection of its own.
+  // Runs a statement on a new connection.
   rows sql(const std::string& statement) const { return run(db(connect()), statement); }
   [[nodiscard]] std::string cents(int id) const {
     return sql("SELECT cents FROM accounts WHERE id = " + std::to_string(id)).at(0).at(0);
@@ -122,7 +122,7 @@ class Database {
   }
 
   [[nodiscard]] std::unique_ptr<branch> work(const preparation& as) const { return begin(*served_, as); }
-  // With 1 cent taken from account `id`.
+  // Returns a branch that has debited 1 cent from the account.
   [[nodiscard]] std::unique_ptr<branch> paid(const preparation& as, int id = 1) const {
     auto branch = work(as);
     run(db(*branch), "UPDATE accounts SET cents = cents - 1 WHERE id = " + std::to_string(id));
@@ -140,7 +140,7 @@ class Database {
   const std::unique_ptr<mysql::server> served_;
 };
 
-// One server for all tests of the program that leave it running.
+// Returns the server shared by all tests that do not stop it.
 inline vow::testing::MysqlServer& shared_server() {
   static vow::testing::MysqlServer server;
   return server;

@@ -1,4 +1,4 @@
-// Servers that are killed and connections that are cut, at each moment of a branch.
+// Tests server crashes and lost connections at each stage of a branch.
 #include <atomic>
 #include <thread>
 
@@ -18,11 +18,10 @@ using vow::testing::CuttingProxy;
 using Cut = CuttingProxy::Cut;
 using Notice = CuttingProxy::Notice;
 
-// --- the server is killed
 
 class KilledServer : public ::testing::Test {
  protected:
-  // One for all of these tests: making its data takes longer than they do.
+  // Shared by these tests, because initializing a data directory is slow.
   static vow::testing::MysqlServer& running() {
     static vow::testing::MysqlServer server;
     if (!server.is_running()) server.start();
@@ -33,7 +32,7 @@ class KilledServer : public ::testing::Test {
   Database database_{server_};
 };
 
-TEST_F(KilledServer, APreparedBranchSurvivesIt) {
+TEST_F(KilledServer, PreparedBranchSurvives) {
   const preparation first = new_preparation();
   const preparation second = new_preparation();
   const auto committed = database_.prepared_payment(first, 1);
@@ -48,7 +47,7 @@ TEST_F(KilledServer, APreparedBranchSurvivesIt) {
   EXPECT_EQ(database_.served().lent(), 0u);
 }
 
-TEST_F(KilledServer, WhatWasCommittedStaysSo) {
+TEST_F(KilledServer, CommitIsDurable) {
   const preparation as = new_preparation();
   database_.prepared_payment(as)->commit();
   server_.restart();
@@ -56,7 +55,7 @@ TEST_F(KilledServer, WhatWasCommittedStaysSo) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(KilledServer, WorkThatIsNotPreparedIsLostAndCannotVote) {
+TEST_F(KilledServer, UnpreparedWorkIsLost) {
   const auto branch = database_.paid(new_preparation());
   server_.restart();
   const error why = error_of([&] { (void)branch->prepare(); });
@@ -65,7 +64,7 @@ TEST_F(KilledServer, WorkThatIsNotPreparedIsLostAndCannotVote) {
   EXPECT_EQ(database_.cents(1), "100");
 }
 
-TEST_F(KilledServer, EndingIsTriedAgainUntilItIsBack) {
+TEST_F(KilledServer, CommitIsRetryableUntilRestart) {
   const auto branch = database_.prepared_payment(new_preparation());
   server_.kill();
   EXPECT_TRUE(error_of([&] { branch->commit(); }).retryable());
@@ -75,7 +74,7 @@ TEST_F(KilledServer, EndingIsTriedAgainUntilItIsBack) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(KilledServer, AConnectionThatWaitedTooLongIsNotUsedAgain) {
+TEST_F(KilledServer, TimedOutConnectionIsNotReused) {
   parameters where = database_.where();
   where.connect_timeout = where.statement_timeout = 4s;
   const auto impatient =
@@ -100,8 +99,8 @@ TEST_F(KilledServer, AConnectionThatWaitedTooLongIsNotUsedAgain) {
   EXPECT_EQ(database_.cents(1), "1");
 }
 
-// Killed while many branches prepare and commit: whoever was told anything was told the truth.
-TEST_F(KilledServer, InsideXaPrepareAndXaCommitItNeverBreaksAVow) {
+// Kills the server while many branches prepare and commit. Every acknowledged result must hold.
+TEST_F(KilledServer, HonorsVotesAfterCrashInPrepareOrCommit) {
   constexpr int branches = 8;
   const session setup = database_.connect();
   for (int id = 11; id < 11 + branches; ++id) {
@@ -125,7 +124,7 @@ TEST_F(KilledServer, InsideXaPrepareAndXaCommitItNeverBreaksAVow) {
           ++voted;
           each.branch->commit();
           each.is_committed = true;
-        } catch (const error&) {  // told below
+        } catch (const error&) {  // checked below
         }
       });
     }
@@ -151,7 +150,6 @@ TEST_F(KilledServer, InsideXaPrepareAndXaCommitItNeverBreaksAVow) {
   }
 }
 
-// --- the connection is cut
 
 class CutConnection : public OnSharedServer {
  protected:
@@ -171,7 +169,7 @@ class CutConnection : public OnSharedServer {
                                                                  options{.release_wait = 3s, .accept = {}});
 };
 
-TEST_F(CutConnection, BeforeXaPrepareNothingIsLeft) {
+TEST_F(CutConnection, BeforePrepareLeavesNothing) {
   const preparation as = new_preparation();
   const auto branch = paid(as);
   proxy_.cut_at("XA PREPARE", Cut::before_the_server, Notice::at_once);
@@ -183,7 +181,7 @@ TEST_F(CutConnection, BeforeXaPrepareNothingIsLeft) {
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
 }
 
-TEST_F(CutConnection, AfterXaPrepareItIsFoundPreparedAndVotesSo) {
+TEST_F(CutConnection, AfterPrepareVotesPrepared) {
   const preparation as = new_preparation();
   const auto branch = paid(as);
   proxy_.cut_at("XA PREPARE", Cut::after_the_server, Notice::at_once);
@@ -193,9 +191,9 @@ TEST_F(CutConnection, AfterXaPrepareItIsFoundPreparedAndVotesSo) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-// XA RECOVER does not list it, and yet it may still come to be prepared: no vote, and no word that it is
-// rolled back.
-TEST_F(CutConnection, BeforeXaPrepareAndUnnoticedByTheServerItIsInDoubt) {
+// XA RECOVER does not list the branch, but it could still become prepared, so it must neither vote nor be
+// reported as rolled back.
+TEST_F(CutConnection, UnnoticedBeforePrepareIsInDoubt) {
   const preparation as = new_preparation();
   const auto branch = paid(as);
   proxy_.cut_at("XA PREPARE", Cut::before_the_server, Notice::when_told);
@@ -208,7 +206,7 @@ TEST_F(CutConnection, BeforeXaPrepareAndUnnoticedByTheServerItIsInDoubt) {
   EXPECT_EQ(database_.cents(1), "100");
 }
 
-TEST_F(CutConnection, AfterXaPrepareAndUnnoticedByTheServerItIsRolledBackLater) {
+TEST_F(CutConnection, UnnoticedAfterPrepareRollsBackLater) {
   const preparation as = new_preparation();
   const auto branch = paid(as);
   proxy_.cut_at("XA PREPARE", Cut::after_the_server, Notice::when_told);
@@ -220,7 +218,7 @@ TEST_F(CutConnection, AfterXaPrepareAndUnnoticedByTheServerItIsRolledBackLater) 
   EXPECT_EQ(database_.cents(1), "100");
 }
 
-TEST_F(CutConnection, InXaCommitItIsCommittedAllTheSame) {
+TEST_F(CutConnection, DuringCommitStillCommits) {
   for (const Cut where : {Cut::before_the_server, Cut::after_the_server}) {
     const preparation as = new_preparation();
     const auto branch = paid(as);
@@ -229,12 +227,12 @@ TEST_F(CutConnection, InXaCommitItIsCommittedAllTheSame) {
     branch->commit();
     EXPECT_THAT(database_.prepared(), Not(Contains(as)));
     EXPECT_EQ(pool_->lent(), 0u);
-    EXPECT_EQ(pool_->idle(), 0u) << "a doubtful connection came back";
+    EXPECT_EQ(pool_->idle(), 0u) << "a broken connection was returned to the pool";
   }
   EXPECT_EQ(database_.cents(1), "98");
 }
 
-TEST_F(CutConnection, InXaCommitAndUnnoticedItIsTriedAgainUntilTheServerLetsGo) {
+TEST_F(CutConnection, UnnoticedDuringCommitIsRetryable) {
   if (!sessions_keep_what_is_prepared()) GTEST_SKIP();
   for (const Cut where : {Cut::before_the_server, Cut::after_the_server}) {
     const preparation as = new_preparation();

@@ -1,4 +1,4 @@
-// Connections between branches: as new, alive, bounded; and never reconnected behind anybody's back.
+// Tests that pooled connections are reset, alive and bounded, and never reconnect silently.
 #include <functional>
 #include <set>
 #include <thread>
@@ -28,7 +28,7 @@ class Connections : public OnSharedServer {
   }
 
   using way = std::function<server::lease(server::instant deadline)>;
-  // For records; for a branch; and for a branch that another session is at.
+  // Returns the ways to acquire a session: without a lock, with a free lock, and with a lock held elsewhere.
   [[nodiscard]] std::vector<way> ways_to_take(server& from) const {
     const auto other = std::make_shared<session>(database_.connect());
     EXPECT_TRUE(take_lock(*other, "vow.test.taken", 0s));
@@ -44,7 +44,7 @@ class Connections : public OnSharedServer {
   }
 };
 
-TEST_F(Connections, AreUsedAgainAsNew) {
+TEST_F(Connections, AreResetBeforeReuse) {
   server::lease first = database_.served().take();
   const std::string id = number_of(db(first));
   run(db(first), "SET @mine = 1, SESSION autocommit = 0");
@@ -62,7 +62,7 @@ TEST_F(Connections, AreUsedAgainAsNew) {
   EXPECT_EQ(run(db(second), "SELECT @@innodb_lock_wait_timeout")[0][0], "2");
 }
 
-// What a program's own function has set when it connected. The server's settings differ from all of it.
+// Settings made by the application's connect function. All differ from the server's defaults.
 constexpr const char* set_up =
     "SET SESSION time_zone='+09:00',sql_mode='ANSI_QUOTES',group_concat_max_len=4321,foreign_key_checks=0,"
     "character_set_client='latin1',innodb_lock_wait_timeout=77,autocommit=0";
@@ -71,7 +71,7 @@ constexpr const char* what_is_set =
     "',@@time_zone,@@sql_mode,@@group_concat_max_len,0+@@foreign_key_checks,@@character_set_client)";
 constexpr const char* as_set_up = "+09:00 ANSI_QUOTES 4321 0 latin1";
 
-TEST_F(Connections, HaveInEachBranchWhatTheyWereSetUpWith) {
+TEST_F(Connections, KeepInitialSettings) {
   const connector connect = [&] {
     MYSQL* const made = connect_to(database_.where())();
     run(made, set_up);
@@ -90,10 +90,10 @@ TEST_F(Connections, HaveInEachBranchWhatTheyWereSetUpWith) {
       give_back(std::move(on));
     }
   }
-  EXPECT_EQ(sessions.size(), 1u) << "none was used again: nothing is shown";
+  EXPECT_EQ(sessions.size(), 1u) << "the test requires session reuse";
 }
 
-TEST_F(Connections, OfTheProgramsOwnPoolGoBackThereAsTheyCame) {
+TEST_F(Connections, BorrowedAreReturnedUnchanged) {
   const std::unique_ptr<MYSQL, void (*)(MYSQL*)> one(connect_to(database_.where())(), ::mysql_close);
   run(one.get(), set_up);
   bool is_taken = false;
@@ -120,17 +120,17 @@ TEST_F(Connections, OfTheProgramsOwnPoolGoBackThereAsTheyCame) {
   }
   EXPECT_EQ(database_.cents(1), "101");
   EXPECT_TRUE(on.list_prepared().empty());
-  EXPECT_EQ(run(one.get(), what_is_set)[0][0], as_set_up) << "recovery has broken it off";
+  EXPECT_EQ(run(one.get(), what_is_set)[0][0], as_set_up) << "recovery closed the connection";
   { const server::lease left_alone = on.take(); }
   EXPECT_FALSE(is_taken);
-  EXPECT_NE(::mysql_ping(one.get()), 0) << "a session in an unknown state went back";
+  EXPECT_NE(::mysql_ping(one.get()), 0) << "a session in an unknown state was returned to the pool";
 }
 
-TEST_F(Connections, WaitForNoLockPastTheDeadlineOfTheTransactionThatHasThem) {
+TEST_F(Connections, CapLockTimeoutAtDeadline) {
   const auto pool = database_.serve({.lock_wait = 100s, .accept = {}});
   for (const way& take : ways_to_take(*pool)) {
     std::set<std::string> sessions;
-    // Seconds; of a new one, or of one that is used again.
+    // Returns the lock timeouts, in seconds, of a new or reused session.
     const auto longest_waits = [&](server::instant deadline) {
       server::lease on = take(deadline);
       sessions.insert(number_of(db(on)));
@@ -141,11 +141,11 @@ TEST_F(Connections, WaitForNoLockPastTheDeadlineOfTheTransactionThatHasThem) {
     EXPECT_THAT(longest_waits(server::instant::max()), Each(100));
     EXPECT_THAT(longest_waits(std::chrono::steady_clock::now() + 30s), Each(Le(30)));
     EXPECT_THAT(longest_waits(server::instant::max()), Each(100));
-    EXPECT_EQ(sessions.size(), 1u) << "none was used again: nothing is shown";
+    EXPECT_EQ(sessions.size(), 1u) << "the test requires session reuse";
   }
 }
 
-TEST_F(Connections, ThatWereLeftInAnotherDatabaseAreNotUsedAgain) {
+TEST_F(Connections, AreDiscardedAfterDatabaseChange) {
   for (const way& take : ways_to_take(database_.served())) {
     server::lease strayed = take(server::instant::max());
     const std::string id = number_of(db(strayed));
@@ -158,11 +158,11 @@ TEST_F(Connections, ThatWereLeftInAnotherDatabaseAreNotUsedAgain) {
   }
 }
 
-TEST_F(Connections, ThatGetALockHaveItAndThoseThatDoNotAreOfUseAllTheSame) {
+TEST_F(Connections, AreUsableWithOrWithoutLock) {
   const auto take = [&](bool& has_lock) {
     return database_.served().take_with_lock("vow.test.pool", server::instant::max(), has_lock);
   };
-  // New ones, then used ones.
+  // The first round uses new sessions, the second reuses them.
   for (int round = 0; round < 2; ++round) {
     bool first_has_it = false;
     bool second_has_it = true;
@@ -178,13 +178,13 @@ TEST_F(Connections, ThatGetALockHaveItAndThoseThatDoNotAreOfUseAllTheSame) {
   }
 }
 
-TEST_F(Connections, ThatAreNotGivenBackExpresslyAreClosed) {
+TEST_F(Connections, AreClosedUnlessReleased) {
   { const server::lease dropped = database_.served().take(); }
   EXPECT_EQ(database_.served().idle(), 0u);
   EXPECT_EQ(database_.served().lent(), 0u);
 }
 
-TEST_F(Connections, WithAnOpenTransactionOrUnfetchedRowsDoNotComeBackSo) {
+TEST_F(Connections, DropOpenTransactionsAndUnfetchedRows) {
   server::lease open = database_.served().take();
   run(db(open), "BEGIN");
   run(db(open), "UPDATE accounts SET cents = 0");
@@ -197,7 +197,7 @@ TEST_F(Connections, WithAnOpenTransactionOrUnfetchedRowsDoNotComeBackSo) {
   EXPECT_EQ(run(db(next), "SELECT 7")[0][0], "7");
 }
 
-TEST_F(Connections, ThatDiedWhileIdleAreReplaced) {
+TEST_F(Connections, AreReplacedIfDeadWhileIdle) {
   server::lease first = database_.served().take();
   MYSQL* const handle = db(first);
   give_back(std::move(first));
@@ -207,7 +207,7 @@ TEST_F(Connections, ThatDiedWhileIdleAreReplaced) {
   EXPECT_NE(number_of(db(second)), dead);
 }
 
-TEST_F(Connections, OfPreparedBranchesAreNotLent) {
+TEST_F(Connections, StayPinnedWhilePrepared) {
   if (!sessions_keep_what_is_prepared()) GTEST_SKIP();
   const auto prepared = database_.prepared_payment(new_preparation());
   EXPECT_EQ(database_.served().lent(), 1u);
@@ -217,7 +217,7 @@ TEST_F(Connections, OfPreparedBranchesAreNotLent) {
   EXPECT_EQ(database_.served().idle(), 1u);
 }
 
-TEST_F(Connections, AreBoundedAndWaitedFor) {
+TEST_F(Connections, AreBounded) {
   const auto pool = database_.serve({.connections_max = 1, .connection_wait = 20s, .accept = {}});
   server::lease only = pool->take();
   std::thread waiting([&] { EXPECT_EQ(run(db(pool->take()), "SELECT 1")[0][0], "1"); });
@@ -230,7 +230,7 @@ TEST_F(Connections, AreBoundedAndWaitedFor) {
   EXPECT_TRUE(why.retryable());
 }
 
-TEST_F(Connections, ThatCannotBeMadeTakeNoPlace) {
+TEST_F(Connections, FailedConnectFreesSlot) {
   parameters nowhere = database_.where();
   nowhere.socket += ".none";
   const auto pool =
@@ -243,7 +243,7 @@ TEST_F(Connections, ThatCannotBeMadeTakeNoPlace) {
   EXPECT_EQ(pool->lent(), 0u);
 }
 
-TEST_F(Connections, NeverReconnectByThemselvesEvenIfTheUserAskedForIt) {
+TEST_F(Connections, IgnoreReconnectOption) {
   const connector careless = [&] {
     MYSQL* const handle = connect_to(database_.where())();
     const char on = 1;
@@ -263,10 +263,10 @@ TEST_F(Connections, NeverReconnectByThemselvesEvenIfTheUserAskedForIt) {
   EXPECT_EQ(database_.cents(2), "100");
 }
 
-TEST_F(Connections, ThatLeftTheBranchCannotVoteForIt) {
+TEST_F(Connections, CannotVoteAfterReset) {
   const auto branch = database_.paid(new_preparation());
   ASSERT_EQ(::mysql_reset_connection(db(*branch)), 0);
-  run(db(*branch), "UPDATE accounts SET cents = 55 WHERE id = 2");  // outside, and committed alone
+  run(db(*branch), "UPDATE accounts SET cents = 55 WHERE id = 2");  // autocommitted outside the branch
   const error why = error_of([&] { (void)branch->prepare(); });
   EXPECT_EQ(why.code(), "VOW-5238");
   EXPECT_EQ(database_.served().idle(), 0u);

@@ -1,5 +1,4 @@
-// Local transactions of recorded branches: what their work may do to them, and what becomes of them when
-// servers, networks and other transactions get in the way.
+// Tests local transactions on vow_branch: misuse by the application, lock conflicts and network failures.
 
 #include <atomic>
 #include <future>
@@ -17,7 +16,7 @@ namespace {
 using ::testing::HasSubstr;
 using vow::testing::CuttingProxy;
 
-// The beginning of a statement that selects from the numbers 1 to `last`.
+// Returns a WITH clause that generates the integers 1 to `last`.
 std::string numbers(int last) {
   return "WITH RECURSIVE numbers(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < " +
          std::to_string(last) + ")";
@@ -57,9 +56,8 @@ class MysqlRecords : public OnSharedServer {
   record::book& book_ = *pool_->records();
 };
 
-// --- what the work may do
 
-TEST_F(MysqlRecords, LeaveTheSessionAsNew) {
+TEST_F(MysqlRecords, ResetSession) {
   const preparation as = recorded();
   attempt(book_, as, [&](MYSQL* db) { take(db, 1); });
   EXPECT_THROW(attempt(book_, recorded(), [](MYSQL*) { throw std::logic_error("no"); }), std::logic_error);
@@ -71,7 +69,7 @@ TEST_F(MysqlRecords, LeaveTheSessionAsNew) {
   EXPECT_EQ(try_run(db(after), "RELEASE SAVEPOINT outside"), number::no_such_savepoint) << "in a transaction";
 }
 
-TEST_F(MysqlRecords, AreNotOutwittedByCountsOfFoundRows) {
+TEST_F(MysqlRecords, WorkWithClientFoundRows) {
   const auto counting = [where = database_.where()] {
     MYSQL* const handle = ::mysql_init(nullptr);
     EXPECT_NE(::mysql_real_connect(handle, nullptr, where.user.c_str(), "", where.database.c_str(), 0,
@@ -88,7 +86,7 @@ TEST_F(MysqlRecords, AreNotOutwittedByCountsOfFoundRows) {
   EXPECT_EQ(rows_of(as), "1");
 }
 
-TEST_F(MysqlRecords, StayInTheirDatabaseWhereverTheWorkGoes) {
+TEST_F(MysqlRecords, IgnoreUseStatement) {
   const preparation as = recorded();
   book_.transact(as, [&](void* handle, record::rows& table) {
     run(static_cast<MYSQL*>(handle), "USE mysql");
@@ -98,7 +96,7 @@ TEST_F(MysqlRecords, StayInTheirDatabaseWhereverTheWorkGoes) {
   EXPECT_EQ(rows_of(as), "1");
 }
 
-TEST_F(MysqlRecords, GoByTheServersClockInWhateverTimeZone) {
+TEST_F(MysqlRecords, IgnoreSessionTimeZone) {
   const auto elsewhere = [where = database_.where()] {
     MYSQL* const handle = connect_to(where)();
     run(handle, "SET time_zone = '+11:00'");
@@ -113,7 +111,7 @@ TEST_F(MysqlRecords, GoByTheServersClockInWhateverTimeZone) {
   EXPECT_THROW(attempt(book, recorded(61s), [](MYSQL*) {}), std::logic_error) << "its deadline is past";
 }
 
-TEST_F(MysqlRecords, TellWorkThatEndsItsTransaction) {
+TEST_F(MysqlRecords, DetectWorkThatEndsTransaction) {
   for (const char* end : {"COMMIT", "ROLLBACK", "BEGIN", "CREATE TABLE IF NOT EXISTS other (k INT)",
                           "SET autocommit = 1", "TRUNCATE TABLE accounts"}) {
     const preparation as = recorded();
@@ -126,7 +124,7 @@ TEST_F(MysqlRecords, TellWorkThatEndsItsTransaction) {
   }
 }
 
-TEST_F(MysqlRecords, CommitNothingThatComesAfterSuchAnEnd) {
+TEST_F(MysqlRecords, CommitNothingAfterTransactionEnds) {
   (void)error_of_attempt(recorded(), [&](MYSQL* db) {
     run(db, "ROLLBACK");
     take(db, 1);
@@ -134,11 +132,11 @@ TEST_F(MysqlRecords, CommitNothingThatComesAfterSuchAnEnd) {
   EXPECT_EQ(database_.cents(1), "100");
 }
 
-// --- other transactions in the way
 
 class MysqlDeadlock : public MysqlRecords {
  protected:
-  // Another session locks row 2, waits for row 1, and has changed more: the server will choose ours.
+  // Starts a session that locks row 2 and waits for row 1. It has changed more rows, so ours becomes the
+  // victim.
   void meet_another(MYSQL* ours) {
     run(db(other_), "BEGIN");
     run(db(other_), "INSERT INTO accounts " + numbers(50) + " SELECT n + 100, 1 FROM numbers");
@@ -162,7 +160,7 @@ class MysqlDeadlock : public MysqlRecords {
   std::future<void> waiting_;
 };
 
-TEST_F(MysqlDeadlock, IsRetryableWhateverTheWorkThrows) {
+TEST_F(MysqlDeadlock, IsRetryableForAnyException) {
   const preparation as = recorded();
   const error why = error_of_attempt(as, [&](MYSQL* db) {
     meet_another(db);
@@ -174,7 +172,7 @@ TEST_F(MysqlDeadlock, IsRetryableWhateverTheWorkThrows) {
   EXPECT_EQ(rows_of(as), "0");
 }
 
-TEST_F(MysqlDeadlock, LeavesNothingOfWorkThatGoesOnAfterIt) {
+TEST_F(MysqlDeadlock, RollsBackWorkThatIgnoresIt) {
   const preparation as = recorded();
   const error why = error_of_attempt(as, [&](MYSQL* db) {
     meet_another(db);
@@ -186,7 +184,7 @@ TEST_F(MysqlDeadlock, LeavesNothingOfWorkThatGoesOnAfterIt) {
   EXPECT_EQ(rows_of(as), "0");
 }
 
-TEST_F(MysqlRecords, WaitForLocksNoLongerThanTheyMay) {
+TEST_F(MysqlRecords, HonorLockTimeout) {
   const session other = database_.connect();
   run(db(other), "BEGIN");
   take(db(other), 1);
@@ -195,8 +193,8 @@ TEST_F(MysqlRecords, WaitForLocksNoLongerThanTheyMay) {
   EXPECT_TRUE(why.retryable());
 }
 
-// Of these, one rolls back: a lock that two others wait for is gone without a row.
-TEST_F(MysqlRecords, AreAddedOnceThoughTheFirstOneRollsBack) {
+// A rollback releases the lock that other inserts wait for, without leaving a row.
+TEST_F(MysqlRecords, AreAddedOnceDespiteRollback) {
   for (int round = 0; round < 10; ++round) {
     const preparation as = recorded();
     std::atomic<int> added = 0;
@@ -221,7 +219,6 @@ TEST_F(MysqlRecords, AreAddedOnceThoughTheFirstOneRollsBack) {
   }
 }
 
-// --- a network in the way
 
 class MysqlCutOff : public MysqlRecords {
  protected:
@@ -260,7 +257,7 @@ class MysqlCutOff : public MysqlRecords {
   int confirmed_ = 0;
 };
 
-TEST_F(MysqlCutOff, AnAttemptThatMayBeCommittedIsUndone) {
+TEST_F(MysqlCutOff, UncertainTryIsCancelled) {
   for (const Cut where : {Cut::before_the_server, Cut::after_the_server}) {
     proxy_.cut_at("COMMIT", where, Notice::at_once);
     const preparation as = recorded();
@@ -273,7 +270,7 @@ TEST_F(MysqlCutOff, AnAttemptThatMayBeCommittedIsUndone) {
   }
 }
 
-TEST_F(MysqlCutOff, AnAttemptWhoseSessionLivesOnIsUndoneLater) {
+TEST_F(MysqlCutOff, TryWithLiveSessionIsCancelledLater) {
   proxy_.cut_at("COMMIT", Cut::before_the_server, Notice::when_told);
   const preparation as = recorded();
   const error why = error_of([&] { (void)actions_.begin(take_, as, {}); });
@@ -286,7 +283,7 @@ TEST_F(MysqlCutOff, AnAttemptWhoseSessionLivesOnIsUndoneLater) {
   EXPECT_EQ(database_.cents(1), "100");
 }
 
-TEST_F(MysqlCutOff, AnEndThatMayBeCommittedIsFoundSo) {
+TEST_F(MysqlCutOff, UncertainConfirmIsResolved) {
   for (const Cut where : {Cut::before_the_server, Cut::after_the_server}) {
     const preparation as = recorded();
     const auto made = actions_.begin(take_, as, {});
@@ -301,14 +298,14 @@ TEST_F(MysqlCutOff, AnEndThatMayBeCommittedIsFoundSo) {
   }
 }
 
-// Fault 16: what follows would be committed alone.
-TEST_F(MysqlCutOff, NoWorkGoesOnInASessionOfItsOwn) {
+// After a reconnect, the following statements would be autocommitted.
+TEST_F(MysqlCutOff, DetectsReconnect) {
   proxy_.cut_at("UPDATE accounts SET cents = cents - 1", Cut::before_the_server, Notice::at_once);
   const preparation as = recorded();
   const error why = error_of([&] {
     attempt(cut_off_, as, [](MYSQL* db) {
       const char on = 1;
-      ::mysql_options(db, MYSQL_OPT_RECONNECT, &on);  // the worst that it can do
+      ::mysql_options(db, MYSQL_OPT_RECONNECT, &on);  // worst case
       (void)try_run(db, "UPDATE accounts SET cents = cents - 1 WHERE id = 1");
       (void)try_run(db, "UPDATE accounts SET cents = cents - 1 WHERE id = 2");
     });
@@ -317,14 +314,13 @@ TEST_F(MysqlCutOff, NoWorkGoesOnInASessionOfItsOwn) {
   EXPECT_EQ(rows_of(as), "0");
 }
 
-// --- the table
 
-TEST_F(MysqlRecords, NeedATableThatCanBeRolledBack) {
+TEST_F(MysqlRecords, RequireInnodbTable) {
   database_.sql("ALTER TABLE vow_branch ENGINE=MyISAM");
   EXPECT_EQ(error_of([&] { book_.make(); }).code(), "VOW-5144");
 }
 
-TEST_F(MysqlRecords, AreCleanedManyAtATime) {
+TEST_F(MysqlRecords, AreRemovedInBatches) {
   database_.sql("INSERT INTO vow_branch " + numbers(50) +
                 " SELECT LPAD(a.n * 100 + b.n, 40, '0'), '-b', a.n, 'tcc', 'take', 'committed', NULL, 1, 1 "
                 "FROM numbers a, numbers b");
@@ -335,7 +331,7 @@ TEST_F(MysqlRecords, AreCleanedManyAtATime) {
   EXPECT_EQ(rows_of(open), "1");
 }
 
-TEST_F(MysqlRecords, AreCleanedBesideOthersThatEnd) {
+TEST_F(MysqlRecords, CleanupRunsConcurrentlyWithUpdates) {
   std::atomic<bool> stopping = false;
   const auto without_error = [](const std::function<void()>& doing) {
     try {

@@ -1,4 +1,4 @@
-// What a branch on MariaDB promises while its server and its connections are well.
+// Tests XA branches on a healthy MariaDB or MySQL server.
 #include "participant-sdk/databases/mysql/xa_branch.h"
 
 #include <gmock/gmock.h>
@@ -18,7 +18,7 @@ session& session_of(branch& of) { return static_cast<xa_branch&>(of).on(); }
 
 class MysqlXa : public OnSharedServer {};
 
-TEST_F(MysqlXa, NobodySeesTheWorkBeforeItIsCommitted) {
+TEST_F(MysqlXa, WorkIsInvisibleUntilCommit) {
   const preparation as = new_preparation();
   const auto branch = database_.paid(as);
   EXPECT_EQ(branch->prepare(), ballot::prepared);
@@ -29,7 +29,7 @@ TEST_F(MysqlXa, NobodySeesTheWorkBeforeItIsCommitted) {
   EXPECT_THAT(database_.prepared(), Not(Contains(as)));
 }
 
-TEST_F(MysqlXa, NothingIsLeftOfWhatIsRolledBack) {
+TEST_F(MysqlXa, RollbackLeavesNothing) {
   database_.paid(new_preparation(), 1)->rollback();
   database_.prepared_payment(new_preparation(), 2)->rollback();
   { const auto forgotten = database_.paid(new_preparation(), 3); }
@@ -38,7 +38,7 @@ TEST_F(MysqlXa, NothingIsLeftOfWhatIsRolledBack) {
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 3 FOR UPDATE")[0][0], "100");
 }
 
-TEST_F(MysqlXa, EndingTwiceTheSameWayIsEndingOnce) {
+TEST_F(MysqlXa, CommitAndRollbackAreIdempotent) {
   const auto committed = database_.prepared_payment(new_preparation(), 1);
   committed->commit();
   committed->commit();
@@ -49,7 +49,7 @@ TEST_F(MysqlXa, EndingTwiceTheSameWayIsEndingOnce) {
   EXPECT_EQ(database_.cents(2), "100");
 }
 
-TEST_F(MysqlXa, WhatIsNotPreparedCannotBeCommitted) {
+TEST_F(MysqlXa, RejectsCommitBeforePrepare) {
   const auto branch = database_.paid(new_preparation());
   EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5247");
   branch->rollback();
@@ -57,7 +57,7 @@ TEST_F(MysqlXa, WhatIsNotPreparedCannotBeCommitted) {
   EXPECT_EQ(database_.cents(1), "100");
 }
 
-TEST_F(MysqlXa, APreparedBranchTakesNoMoreStatements) {
+TEST_F(MysqlXa, RejectsStatementsAfterPrepare) {
   if (!sessions_keep_what_is_prepared()) GTEST_SKIP();
   const auto branch = database_.paid(new_preparation());
   MYSQL* const kept = db(*branch);
@@ -68,8 +68,8 @@ TEST_F(MysqlXa, APreparedBranchTakesNoMoreStatements) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-// The server's copy of its transactions may be old, and then a branch votes as if it had changed something.
-TEST_F(MysqlXa, ABranchThatOnlyReadVotesReadOnlyWhenTheServerCanTell) {
+// If the server's cached transaction list is stale, the branch votes as if it had written.
+TEST_F(MysqlXa, ReaderVotesReadOnly) {
   ASSERT_TRUE(eventually(
       [&] {
         const preparation as = new_preparation();
@@ -86,13 +86,13 @@ TEST_F(MysqlXa, ABranchThatOnlyReadVotesReadOnlyWhenTheServerCanTell) {
       view_age));
 }
 
-TEST_F(MysqlXa, ABranchThatLockedOrWroteNeverVotesReadOnly) {
+TEST_F(MysqlXa, WriterOrLockerNeverVotesReadOnly) {
   for (const char* statement :
        {"SELECT * FROM accounts WHERE id = 1 FOR UPDATE",
         "SELECT * FROM accounts WHERE id = 1 LOCK IN SHARE MODE",
         "SELECT * FROM accounts WHERE id = 77 FOR UPDATE", "UPDATE accounts SET cents = cents WHERE id = 1",
         "INSERT INTO accounts VALUES (9,0)", "DELETE FROM accounts WHERE id = 77"}) {
-    // Until the server has told for certain; a new name each time.
+    // Retry with a new name until the server gives a definite result.
     ASSERT_TRUE(eventually(
         [&] {
           const auto branch = database_.work(new_preparation());
@@ -108,8 +108,8 @@ TEST_F(MysqlXa, ABranchThatLockedOrWroteNeverVotesReadOnly) {
   }
 }
 
-// What the server shows was right a moment ago: the work came after it.
-TEST_F(MysqlXa, AnOldViewOfATransactionIsNotBelieved) {
+// The cached list predates the write.
+TEST_F(MysqlXa, IgnoresStaleTransactionList) {
   ASSERT_TRUE(eventually(
       [&] {
         const auto branch = database_.work(new_preparation());
@@ -125,7 +125,7 @@ TEST_F(MysqlXa, AnOldViewOfATransactionIsNotBelieved) {
       view_age));
 }
 
-TEST_F(MysqlXa, ALockThatWasOnlyReadIsKeptUntilTheBranchEnds) {
+TEST_F(MysqlXa, KeepsReadLockUntilCommit) {
   const auto reader = database_.work(new_preparation());
   run(db(*reader), "SELECT * FROM accounts WHERE id = 1 FOR UPDATE");
   ASSERT_EQ(reader->prepare(), ballot::prepared);
@@ -136,7 +136,7 @@ TEST_F(MysqlXa, ALockThatWasOnlyReadIsKeptUntilTheBranchEnds) {
   EXPECT_EQ(try_run(db(writer), "UPDATE accounts SET cents = 0 WHERE id = 1"), 0u);
 }
 
-TEST_F(MysqlXa, WaitingForARowIsBoundedAndMayBeTriedAgain) {
+TEST_F(MysqlXa, RowLockTimeoutIsRetryable) {
   const auto pool = database_.serve({.lock_wait = 1s, .accept = {}});
   const auto holder = database_.prepared_payment(new_preparation());
   const auto second = begin(pool, new_preparation());
@@ -145,13 +145,13 @@ TEST_F(MysqlXa, WaitingForARowIsBoundedAndMayBeTriedAgain) {
   EXPECT_LT(std::chrono::steady_clock::now() - before, 10s);
   EXPECT_EQ(why.code(), "VOW-5231");
   EXPECT_TRUE(why.retryable());
-  // Also where the user's code throws errors of its own.
+  // Also if the application throws its own exception.
   EXPECT_TRUE(second->is_transient(std::runtime_error("too late")));
   second->rollback();
   holder->commit();
 }
 
-TEST_F(MysqlXa, WaitingForATableIsBoundedToo) {
+TEST_F(MysqlXa, TableLockWaitIsBounded) {
   const auto holder = database_.connect();
   run(db(holder), "LOCK TABLES accounts WRITE");
   const auto pool = database_.serve({.lock_wait = 1s, .accept = {}});
@@ -161,17 +161,17 @@ TEST_F(MysqlXa, WaitingForATableIsBoundedToo) {
   EXPECT_LT(std::chrono::steady_clock::now() - before, 10s);
 }
 
-TEST_F(MysqlXa, NoLockIsWaitedForPastTheDeadline) {
+TEST_F(MysqlXa, LockTimeoutIsCappedByDeadline) {
   const auto pool = database_.serve({.lock_wait = 50s, .accept = {}});
   const auto near_its_end = begin(pool, new_preparation(), std::chrono::steady_clock::now() + 3s);
   EXPECT_THAT(run(db(*near_its_end), "SELECT @@innodb_lock_wait_timeout")[0][0],
               ::testing::AnyOf("1", "2", "3"));
 }
 
-TEST_F(MysqlXa, TheVictimOfADeadlockCannotPrepareAndMayBeTriedAgain) {
+TEST_F(MysqlXa, DeadlockVictimCannotPrepare) {
   const auto one = database_.paid(new_preparation(), 1);
   const auto other = database_.paid(new_preparation(), 2);
-  // One of the two is chosen, and its work is lost at once.
+  // The server picks one victim and rolls it back immediately.
   unsigned error_of_one = 0;
   std::thread crossing(
       [&] { error_of_one = try_run(db(*one), "UPDATE accounts SET cents = 0 WHERE id = 2"); });
@@ -182,13 +182,13 @@ TEST_F(MysqlXa, TheVictimOfADeadlockCannotPrepareAndMayBeTriedAgain) {
   auto& survivor = error_of_one == number::deadlock ? *other : *one;
   EXPECT_TRUE(victim.is_transient(std::runtime_error("deadlock")));
   const error why = error_of([&] { (void)victim.prepare(); });
-  EXPECT_THAT(why.code(), ::testing::AnyOf("VOW-5232", "VOW-5233")) << "MySQL says that it was a deadlock";
+  EXPECT_THAT(why.code(), ::testing::AnyOf("VOW-5232", "VOW-5233")) << "MySQL reports the deadlock itself";
   EXPECT_TRUE(why.retryable());
   EXPECT_EQ(survivor.prepare(), ballot::prepared);
   survivor.commit();
 }
 
-TEST_F(MysqlXa, StatementsThatWouldEndTheBranchAreRefusedInPlainWords) {
+TEST_F(MysqlXa, RejectsStatementsThatEndTransaction) {
   const auto branch = database_.paid(new_preparation());
   for (const char* statement :
        {"CREATE TABLE other (k INT)", "ALTER TABLE accounts ADD COLUMN x INT", "TRUNCATE accounts", "BEGIN",
@@ -203,7 +203,7 @@ TEST_F(MysqlXa, StatementsThatWouldEndTheBranchAreRefusedInPlainWords) {
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(MysqlXa, RowsThatWereNotFetchedKeepABranchFromPreparing) {
+TEST_F(MysqlXa, UnfetchedRowsFailPrepare) {
   const auto branch = database_.paid(new_preparation());
   ASSERT_EQ(::mysql_query(db(*branch), "SELECT * FROM accounts"), 0);
   EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5241");
@@ -211,7 +211,7 @@ TEST_F(MysqlXa, RowsThatWereNotFetchedKeepABranchFromPreparing) {
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
 }
 
-TEST_F(MysqlXa, NamesThatAreNotSoundReachNoStatement) {
+TEST_F(MysqlXa, RejectsMalformedNames) {
   preparation evil = new_preparation();
   evil.branch = "x'; DROP";
   EXPECT_EQ(error_of([&] { (void)begin(database_.served(), evil); }).code(), "VOW-5245");

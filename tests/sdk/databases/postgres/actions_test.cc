@@ -1,4 +1,4 @@
-// Actions whose records PostgreSQL keeps.
+// Runs the action contract tests on PostgreSQL.
 #include "tests/sdk/databases/postgres/fixture.h"
 #include "tests/sdk/tcc/contract.h"
 
@@ -29,7 +29,7 @@ class PostgresLedger final : public sdk::Ledger {
     return found.empty() ? std::string() : found[0][0].as<std::string>();
   }
 
-  // One server for all of them.
+  // Returns the server shared by all tests.
   static testing::PostgresServer& server() {
     static testing::PostgresServer server({.fsync = false});
     if (!server.is_running()) server.start();

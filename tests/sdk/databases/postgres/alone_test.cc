@@ -1,4 +1,4 @@
-// Work that is all of its transaction: committed by itself, with a row that tells.
+// Tests one-phase commit, whose outcome is recorded in vow_branch.
 #include "tests/sdk/databases/postgres/fixture.h"
 
 namespace vow::postgres {
@@ -15,7 +15,7 @@ class Alone : public OnPostgres {
   [[nodiscard]] std::string row() const {
     return ask("select state from vow_branch where xid = '" + as_.xid + "'");
   }
-  // Of the session in which the branch works.
+  // Terminates the backends that match the condition.
   void kill(const std::string& where) const {
     ask("select pg_terminate_backend(pid) from pg_stat_activity where " + where);
   }
@@ -23,7 +23,7 @@ class Alone : public OnPostgres {
   const preparation as_{xid_of_now(), "b", 1};
 };
 
-TEST_F(Alone, IsCommittedWithItsRowAndNothingPrepared) {
+TEST_F(Alone, CommitsWithRowAndWithoutPrepare) {
   const auto branch = at_work();
   branch->commit_alone(as_);
   EXPECT_EQ(balances(), "1=10");
@@ -31,14 +31,14 @@ TEST_F(Alone, IsCommittedWithItsRowAndNothingPrepared) {
   EXPECT_EQ(prepared(), "0");
 }
 
-TEST_F(Alone, LeavesNoRowIfItOnlyRead) {
+TEST_F(Alone, ReadOnlyLeavesNoRow) {
   const auto branch = begin(as_);
   work_of(*branch).exec("select * from account");
   branch->commit_alone(as_);
   EXPECT_EQ(row(), "");
 }
 
-TEST_F(Alone, IsPreparedAsUsualWhereThereIsNoTable) {
+TEST_F(Alone, FallsBackToPrepareWithoutTable) {
   ask("drop table vow_branch");
   on().records()->look_for_table();
   const auto branch = at_work();
@@ -46,7 +46,7 @@ TEST_F(Alone, IsPreparedAsUsualWhereThereIsNoTable) {
   EXPECT_EQ(branch->prepare(), ballot::prepared);
 }
 
-TEST_F(Alone, LeavesNothingIfAConstraintSpeaksUpAtTheEnd) {
+TEST_F(Alone, DeferredViolationLeavesNothing) {
   ask("create table pair (id int primary key, other int references pair deferrable initially deferred)");
   const auto branch = begin(as_);
   work_of(*branch).exec("insert into pair values (1, 2)");
@@ -55,7 +55,7 @@ TEST_F(Alone, LeavesNothingIfAConstraintSpeaksUpAtTheEnd) {
   EXPECT_EQ(ask("select count(*) from pair"), "0");
 }
 
-TEST_F(Alone, LeavesNothingIfItsSessionWasKilledBefore) {
+TEST_F(Alone, KilledSessionLeavesNothing) {
   const auto branch = at_work();
   kill("state = 'idle in transaction' and datname = current_database()");
   EXPECT_EQ(code_of([&] { branch->commit_alone(as_); }), "VOW-5218");
@@ -63,7 +63,7 @@ TEST_F(Alone, LeavesNothingIfItsSessionWasKilledBefore) {
   EXPECT_EQ(row(), "");
 }
 
-TEST_F(Alone, IsNotCommittedAfterItsDeadline) {
+TEST_F(Alone, RejectsCommitAfterDeadline) {
   preparation late = as_;
   late.xid = "00000008000000c1m3nqpl1o0000000u0001g002";
   const auto branch = begin(late);
@@ -72,7 +72,7 @@ TEST_F(Alone, IsNotCommittedAfterItsDeadline) {
   EXPECT_EQ(balances(), "");
 }
 
-TEST_F(Alone, WorksUnderARoleThatMayNotWriteTheTable) {
+TEST_F(Alone, WorksUnderUnprivilegedRole) {
   ask("create role seller");
   ask("grant all on account to seller");
   const auto branch = begin(as_);
@@ -82,7 +82,7 @@ TEST_F(Alone, WorksUnderARoleThatMayNotWriteTheTable) {
   ask("drop owned by seller; drop role seller");
 }
 
-TEST_F(Alone, SettlesACommitWhoseAnswerWasLost) {
+TEST_F(Alone, ResolvesLostCommitResponse) {
   const auto branch = at_work();
   wait_for_nobody();
   bool is_committed = false;
@@ -98,7 +98,7 @@ TEST_F(Alone, SettlesACommitWhoseAnswerWasLost) {
   EXPECT_EQ(row(), "committed");
 }
 
-TEST_F(Alone, SaysSoIfNobodyTellsWhatBecameOfIt) {
+TEST_F(Alone, ReportsUnknownOutcomeWhenServerIsDown) {
   options impatient;
   impatient.doubt_timeout = milliseconds(50);
   served_ = another(impatient);

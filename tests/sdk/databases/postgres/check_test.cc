@@ -1,4 +1,4 @@
-// What `vow doctor` says of a server.
+// Tests the findings of `vow doctor` for PostgreSQL.
 
 #include "participant-sdk/databases/postgres/check.h"
 
@@ -23,13 +23,13 @@ class CheckOnPostgres : public OnPostgres {
   }
 };
 
-TEST_F(CheckOnPostgres, ASoundServerHasNoFindings) {
+TEST_F(CheckOnPostgres, FindsNothingOnValidServer) {
   server_.restart(sound());
   EXPECT_EQ(found(), "");
   EXPECT_NO_THROW(refuse_if_unfit(check(connecting())));
 }
 
-TEST_F(CheckOnPostgres, AServerThatPreparesNothingIsRefusedWithTheRemedy) {
+TEST_F(CheckOnPostgres, RejectsDisabledPreparedTransactions) {
   auto settings = sound();
   settings.prepared_max = 0;
   server_.restart(settings);
@@ -44,14 +44,14 @@ TEST_F(CheckOnPostgres, AServerThatPreparesNothingIsRefusedWithTheRemedy) {
   }
 }
 
-TEST_F(CheckOnPostgres, LessRoomThanConnectionsIsAWarning) {
+TEST_F(CheckOnPostgres, WarnsOfLowPreparedLimit) {
   auto settings = sound();
   settings.prepared_max = 99;
   server_.restart(settings);
   EXPECT_EQ(found(), "VOW-5114?");
 }
 
-TEST_F(CheckOnPostgres, AForgetfulServerIsRefusedUnlessAllowed) {
+TEST_F(CheckOnPostgres, RejectsNonDurableServerUnlessAllowed) {
   auto settings = sound();
   settings.fsync = settings.full_page_writes = false;
   server_.restart(settings);
@@ -59,14 +59,14 @@ TEST_F(CheckOnPostgres, AForgetfulServerIsRefusedUnlessAllowed) {
   EXPECT_EQ(found({.allow_forgetful_server = true}), "VOW-5116? VOW-5117?");
 }
 
-TEST_F(CheckOnPostgres, OtherSettingsAreNoted) {
+TEST_F(CheckOnPostgres, ReportsOtherSettings) {
   auto settings = sound();
   settings.others = {{"synchronous_commit", "off"}, {"default_transaction_read_only", "on"}};
   server_.restart(settings);
   EXPECT_EQ(found(), "VOW-5118 VOW-5120!");
 }
 
-TEST_F(CheckOnPostgres, ARoleThatCannotSeeWhatIsPreparedIsRefused) {
+TEST_F(CheckOnPostgres, RejectsRoleThatCannotListPrepared) {
   server_.restart(sound());
   ask("drop role if exists blind; create role blind login");
   ask("revoke select on pg_catalog.pg_prepared_xacts from public");
@@ -78,9 +78,9 @@ TEST_F(CheckOnPostgres, ARoleThatCannotSeeWhatIsPreparedIsRefused) {
   EXPECT_EQ(all[0].how, severity::blocks);
 }
 
-TEST_F(CheckOnPostgres, OneServerSessionBehindTwoConnectionsIsAPooler) {
+TEST_F(CheckOnPostgres, DetectsTransactionPooler) {
   server_.restart(sound());
-  // Such a pooler answers both connections from one session of the server: as if one were both.
+  // Passing one connection twice mimics a pooler that serves both from one backend.
   const auto shared = connecting()();
   const auto all = check(*shared, {}, shared.get());
   ASSERT_EQ(all.size(), 1u);
@@ -109,28 +109,28 @@ class ExamineOnPostgres : public OnPostgres {
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
-TEST_F(ExamineOnPostgres, ATableThatIsMissingIsWorthKnowing) {
+TEST_F(ExamineOnPostgres, ReportsMissingTable) {
   EXPECT_THAT(found_by(dsn_), ElementsAre("VOW-5122"));
   on().records()->make();
   EXPECT_THAT(found_by(dsn_), IsEmpty());
 }
 
-TEST_F(ExamineOnPostgres, RightsOnTheTableAreThoseOfTheRole) {
+TEST_F(ExamineOnPostgres, ChecksTablePrivileges) {
   ask("drop role if exists clerk; create role clerk login");
-  EXPECT_THAT(found_by(as("clerk")), ElementsAre("VOW-5122?")) << "it may not make one";
+  EXPECT_THAT(found_by(as("clerk")), ElementsAre("VOW-5122?")) << "no CREATE privilege";
   on().records()->make();
   ask("grant select, insert, update on vow_branch to clerk");
-  EXPECT_THAT(found_by(as("clerk")), ElementsAre("VOW-5122!")) << "it may not delete";
+  EXPECT_THAT(found_by(as("clerk")), ElementsAre("VOW-5122!")) << "no DELETE privilege";
   ask("grant select, insert, update, delete on vow_branch to clerk");
   EXPECT_THAT(found_by(as("clerk")), IsEmpty());
 }
 
-TEST_F(ExamineOnPostgres, ATableOfAnotherProgramBlocks) {
+TEST_F(ExamineOnPostgres, RejectsForeignTable) {
   ask("create table vow_branch (id int)");
   EXPECT_THAT(found_by(dsn_), ElementsAre("VOW-5122!"));
 }
 
-TEST_F(ExamineOnPostgres, WhatAnotherRoleHasPreparedIsFound) {
+TEST_F(ExamineOnPostgres, FindsBranchesOfOtherRoles) {
   ask("drop role if exists other; create role other login");
   on().records()->make();
   ask("grant select, insert, update, delete on vow_branch to other");

@@ -1,4 +1,4 @@
-// Ending and listing by name alone, as recovery and other processes do.
+// Tests listing and finishing branches by name, as recovery does.
 
 #include "tests/sdk/databases/postgres/fixture.h"
 
@@ -7,7 +7,7 @@ namespace {
 
 using NamesOnPostgres = OnPostgres;
 
-TEST_F(NamesOnPostgres, AnotherProcessCommitsAndRollsBackAsOftenAsItIsTold) {
+TEST_F(NamesOnPostgres, CommitAndRollbackAreIdempotent) {
   const preparation kept = name_of(prepare(some_preparation, 1, 10));
   const preparation undone = name_of(prepare(preparation_of("b"), 2, 20));
   for (int i = 0; i < 2; ++i) {
@@ -18,14 +18,14 @@ TEST_F(NamesOnPostgres, AnotherProcessCommitsAndRollsBackAsOftenAsItIsTold) {
   EXPECT_NO_THROW(on().rollback_prepared(preparation_of("never_was")));
 }
 
-TEST_F(NamesOnPostgres, ABranchLearnsThatItsCommitWasDoneByAnother) {
+TEST_F(NamesOnPostgres, CommitSucceedsAfterCommitByOtherProcess) {
   const auto branch = prepare(some_preparation, 1, 10);
   another()->commit_prepared(name_of(branch));
   EXPECT_NO_THROW(branch->commit());
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(NamesOnPostgres, ABranchThatSomebodyRolledBackIsNotCalledCommitted) {
+TEST_F(NamesOnPostgres, DetectsManualRollback) {
   const auto branch = prepare(some_preparation, 1, 10);
   ask("rollback prepared '" + name_of(branch).name() + "'");
   EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5222");
@@ -34,17 +34,17 @@ TEST_F(NamesOnPostgres, ABranchThatSomebodyRolledBackIsNotCalledCommitted) {
   EXPECT_NO_THROW(branch->rollback());
 }
 
-TEST_F(NamesOnPostgres, ABranchThatSomebodyCommittedIsNotCalledRolledBack) {
+TEST_F(NamesOnPostgres, DetectsManualCommit) {
   const auto branch = prepare(some_preparation, 1, 10);
   ask("commit prepared '" + name_of(branch).name() + "'");
   EXPECT_EQ(code_of([&] { branch->rollback(); }), "VOW-5222");
   EXPECT_EQ(code_of([&] { another()->rollback_prepared(name_of(branch)); }), "VOW-5222");
 }
 
-TEST_F(NamesOnPostgres, AnAbsentNameOnAnotherServerIsNotCalledCommitted) {
+TEST_F(NamesOnPostgres, MissingOnOtherServerIsUnknown) {
   const testing::PostgresServer restored(usual());
   std::string now = dsn_;
-  // Connections lead elsewhere from one moment on, as after a failover.
+  // Changing `now` redirects new connections, like a failover.
   server moved(connections([&] { return std::make_unique<pqxx::connection>(now); }), {});
   const auto branch = begin_on(moved, some_preparation);
   work_of(*branch).exec("insert into account values (1, 10)");
@@ -58,8 +58,8 @@ TEST_F(NamesOnPostgres, AnAbsentNameOnAnotherServerIsNotCalledCommitted) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-// The standby has the same system and the same databases: only its timeline tells that it is another server.
-TEST_F(NamesOnPostgres, APreparationThatAFailoverLostIsNotCalledCommitted) {
+// The standby has the same system identifier and databases; only its timeline differs.
+TEST_F(NamesOnPostgres, BranchLostInFailoverIsUnknown) {
   const testing::PostgresServer primary(usual());
   std::string now = primary.dsn();
   server moved(connections([&] { return std::make_unique<pqxx::connection>(now); }), {});
@@ -75,16 +75,16 @@ TEST_F(NamesOnPostgres, APreparationThatAFailoverLostIsNotCalledCommitted) {
   const auto undone = prepared_as("undone");
   moved.drop_idle();
   now = standby.dsn();
-  EXPECT_EQ(code_of([&] { return moved.take(); }), "VOW-5211") << "it would keep the timeline of a standby";
+  EXPECT_EQ(code_of([&] { return moved.take(); }), "VOW-5211") << "sessions on a standby must be rejected";
   standby.promote();
   EXPECT_EQ(code_of([&] { lost->commit(); }), "VOW-5223");
   server begun_later(connecting_to(now), {});
   EXPECT_EQ(code_of([&] { begun_later.commit_prepared(name_of(lost)); }), "VOW-5223");
   EXPECT_NO_THROW(arrived->commit());
-  EXPECT_NO_THROW(undone->rollback()) << "nothing of it is there, as it should be";
+  EXPECT_NO_THROW(undone->rollback()) << "a lost branch counts as rolled back";
 }
 
-TEST_F(NamesOnPostgres, AnotherDatabaseOfTheServerIsNamedAsTheMistake) {
+TEST_F(NamesOnPostgres, ReportsWrongDatabase) {
   const auto branch = prepare(some_preparation, 1, 10);
   server wrong(connecting_to(server_.dsn(server_.new_database())), {});
   EXPECT_EQ(code_of([&] { wrong.commit_prepared(name_of(branch)); }), "VOW-5113");
@@ -92,7 +92,7 @@ TEST_F(NamesOnPostgres, AnotherDatabaseOfTheServerIsNamedAsTheMistake) {
   branch->commit();
 }
 
-TEST_F(NamesOnPostgres, AnotherRoleIsNamedAsTheMistake) {
+TEST_F(NamesOnPostgres, ReportsWrongRole) {
   const auto branch = prepare(some_preparation, 1, 10);
   ask("drop role if exists stranger; create role stranger login");
   server stranger(connecting_to(dsn_ + " options='-c role=stranger'"), {});
@@ -100,7 +100,7 @@ TEST_F(NamesOnPostgres, AnotherRoleIsNamedAsTheMistake) {
   branch->commit();
 }
 
-TEST_F(NamesOnPostgres, OnlyNamesThatParseAreListedWithTheirAge) {
+TEST_F(NamesOnPostgres, ListsOnlyValidNamesWithAge) {
   const auto ours = prepare(some_preparation, 1, 10);
   auto other_cell = preparation_of("b", 2);
   other_cell.xid[0] = '3';
@@ -108,7 +108,7 @@ TEST_F(NamesOnPostgres, OnlyNamesThatParseAreListedWithTheirAge) {
   for (const char* name : {"order-7", "vow.", "vow.short.b.00000001", "VOW.x"})
     ask(std::string("begin; lock table account in row share mode; prepare transaction '") + name + "'");
   const auto found = on().list_prepared();
-  ASSERT_EQ(found.size(), 2u);  // whose they are, the coordinator says
+  ASSERT_EQ(found.size(), 2u);  // the coordinator determines which cluster owns them
   EXPECT_EQ(found[0].which, name_of(ours));
   EXPECT_EQ(found[1].which, name_of(theirs));
   EXPECT_GE(found[0].age, found[1].age);
@@ -118,7 +118,7 @@ TEST_F(NamesOnPostgres, OnlyNamesThatParseAreListedWithTheirAge) {
   EXPECT_EQ(prepared(), "5");
 }
 
-TEST_F(NamesOnPostgres, OneIsAloneAtATime) {
+TEST_F(NamesOnPostgres, RecoveryLockIsExclusive) {
   const auto other = another();
   int runs = 0;
   EXPECT_TRUE(on().alone([&] {
@@ -130,9 +130,9 @@ TEST_F(NamesOnPostgres, OneIsAloneAtATime) {
   EXPECT_EQ(runs, 2);
 }
 
-TEST_F(NamesOnPostgres, BeingAloneEndsWithAnException) {
+TEST_F(NamesOnPostgres, RecoveryLockIsReleasedOnException) {
   EXPECT_THROW((void)on().alone([] { throw std::runtime_error("task"); }), std::runtime_error);
-  EXPECT_TRUE(on().alone([] {})) << "it is given up at once";
+  EXPECT_TRUE(on().alone([] {})) << "the lock must be released immediately";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// One server for all tests of this program, a database with a table for each.
+// Fixture with one shared server and a private database for each test.
 #pragma once
 
 #include <chrono>
@@ -33,7 +33,7 @@ inline bool comes_true(const std::function<bool()>& condition, milliseconds with
   return true;
 }
 
-// "VOW-5214", or nothing if nothing of the family was thrown.
+// Returns the code of the vow::error that `work` throws, or an empty string.
 template <class Work>
 std::string code_of(Work work) {
   try {
@@ -48,7 +48,7 @@ class OnPostgres : public ::testing::Test {
  protected:
   static void SetUpTestSuite() { running(); }
 
-  // A killed process takes nothing along that the system has: without fsync the tests are merely faster.
+  // Killing a process does not lose the page cache, so disabling fsync only makes the tests faster.
   static testing::PostgresSettings usual() { return {.fsync = false}; }
   static testing::PostgresServer& running() {
     static testing::PostgresServer server(usual());
@@ -58,7 +58,7 @@ class OnPostgres : public ::testing::Test {
 
   OnPostgres() { ask("create table account (id int primary key, balance int)"); }
   ~OnPostgres() override {
-    // Prepared ones would keep the next start with less room from succeeding.
+    // Leftover prepared transactions would prevent a restart with a lower max_prepared_transactions.
     served_.reset();
     if (!server_.is_running()) server_.start(usual());
     pqxx::connection cleaner(dsn_);
@@ -70,7 +70,7 @@ class OnPostgres : public ::testing::Test {
   static pqxx::result run(pqxx::connection& on, const std::string& sql) {
     return pqxx::nontransaction(on).exec(sql);
   }
-  // On a connection of its own, as another program.
+  // Runs a query on a new connection and returns the first value.
   std::string ask(const std::string& sql) const {
     pqxx::connection other(dsn_);
     const pqxx::result result = run(other, sql);
@@ -87,7 +87,7 @@ class OnPostgres : public ::testing::Test {
   static sql::connect_function connecting_to(const std::string& dsn) {
     return connections([dsn] { return std::make_unique<pqxx::connection>(dsn); });
   }
-  // Of which each begins as if it were another process.
+  // Opens a separate adapter, as another process would.
   [[nodiscard]] std::unique_ptr<server> another(options how = {}) const {
     return std::make_unique<server>(connecting(), std::move(how));
   }
@@ -117,7 +117,7 @@ class OnPostgres : public ::testing::Test {
     return begin_on(on(), as, time_left);
   }
   static pqxx::dbtransaction& work_of(branch& of) { return *static_cast<pqxx::dbtransaction*>(of.handle()); }
-  // Prepared, having put `balance` into account `id`.
+  // Returns a prepared branch that has inserted an account.
   std::unique_ptr<branch> prepare(const preparation& as, int id, int balance) {
     auto branch = begin(as);
     work_of(*branch).exec("insert into account values (" + std::to_string(id) + ", " +
@@ -136,10 +136,10 @@ class OnPostgres : public ::testing::Test {
     ask("select pg_reload_conf()");
     ASSERT_TRUE(comes_true([&] { return ask("show synchronous_standby_names") == name; }));
   }
-  // A standby that never answers: from now on a commit stands still when all is done but the answer. The
-  // server takes its time to heed the setting: it does when a commit waits.
+  // Configures a synchronous standby that does not exist, so that commits block after the local flush. The
+  // setting is applied asynchronously, so this waits until a commit blocks.
   void wait_for_nobody() const {
-    set_standby("nobody");
+    set_standby("absent");
     ASSERT_TRUE(comes_true([&] {
       auto commit =
           std::async(std::launch::async, [&] { return ask("comment on table account is 'a write'"); });

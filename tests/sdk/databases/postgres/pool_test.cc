@@ -1,4 +1,4 @@
-// What the pool hands out is alive, and as new.
+// Tests that pooled sessions are alive and reset.
 
 #include <future>
 
@@ -9,7 +9,7 @@ namespace {
 
 using PoolOnPostgres = OnPostgres;
 
-TEST_F(PoolOnPostgres, IsBoundedAndWaitsNoLongerThanAllowed) {
+TEST_F(PoolOnPostgres, IsBoundedWithTimeout) {
   server two(connecting(), {.connections_max = 2, .connection_timeout = milliseconds(50)});
   const auto first = two.take();
   {
@@ -19,7 +19,7 @@ TEST_F(PoolOnPostgres, IsBoundedAndWaitsNoLongerThanAllowed) {
   EXPECT_NO_THROW((void)two.take());
 }
 
-TEST_F(PoolOnPostgres, AWaiterGetsWhatIsGivenBack) {
+TEST_F(PoolOnPostgres, WaiterGetsReleasedSession) {
   server one(connecting(), {.connections_max = 1, .connection_timeout = milliseconds(20'000)});
   auto first = one.take();
   const int backend = first->process().number;
@@ -28,7 +28,7 @@ TEST_F(PoolOnPostgres, AWaiterGetsWhatIsGivenBack) {
   EXPECT_EQ(second.get(), backend);
 }
 
-TEST_F(PoolOnPostgres, AFailedConnectionCostsNoPlace) {
+TEST_F(PoolOnPostgres, FailedConnectFreesSlot) {
   bool is_down = true;
   server one(connections([&] {
                if (is_down) throw pqxx::broken_connection("down");
@@ -40,7 +40,7 @@ TEST_F(PoolOnPostgres, AFailedConnectionCostsNoPlace) {
   EXPECT_NO_THROW((void)one.take());
 }
 
-TEST_F(PoolOnPostgres, WhatIsNotGivenBackIsClosed) {
+TEST_F(PoolOnPostgres, ClosesUnreleasedSession) {
   const int backend = on().take()->process().number;
   EXPECT_EQ(on().idle(), 0u);
   EXPECT_TRUE(comes_true([&] {
@@ -78,7 +78,7 @@ TEST_F(PoolOnPostgres, NothingLeaksFromOneBranchToTheNext) {
         "current_user, current_setting('synchronous_commit'), "
         "(select count(*) from pg_listening_channels()), (select count(*) from pg_cursors), "
         "to_regclass('pg_temp.t') is null, current_setting('lock_timeout'), current_setting('timezone')")[0];
-    EXPECT_EQ(row[0].as<int>(), backend) << "not the same session: nothing is shown";
+    EXPECT_EQ(row[0].as<int>(), backend) << "the test requires session reuse";
     EXPECT_EQ(row[1].as<std::string>(), "0");
     EXPECT_EQ(row[2].as<std::string>(), "public, pg_temp");
     EXPECT_EQ(row[3].as<std::string>(), testing::PostgresServer::user);
@@ -87,13 +87,13 @@ TEST_F(PoolOnPostgres, NothingLeaksFromOneBranchToTheNext) {
     EXPECT_EQ(row[6].as<int>(), 0);
     EXPECT_TRUE(row[7].as<bool>());
     EXPECT_EQ(row[8].as<std::string>(), "2s");
-    EXPECT_EQ(row[9].as<std::string>(), "Asia/Tokyo") << "what the connect function has set does not last";
+    EXPECT_EQ(row[9].as<std::string>(), "Asia/Tokyo") << "the connect function's settings were lost";
     EXPECT_EQ(ask("select pg_try_advisory_lock(3)"), "t");
     next->rollback();
   }
 }
 
-// Temporary tables, listeners and cursors of work that was committed, not prepared.
+// Covers temporary tables, listeners and cursors of work that is committed without being prepared.
 TEST_F(PoolOnPostgres, NothingLeaksFromACommitToTheNextBranch) {
   on({.connections_max = 1}).records()->make();
   const std::string litter =
@@ -122,8 +122,8 @@ TEST_F(PoolOnPostgres, NothingLeaksFromACommitToTheNextBranch) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-// Else what works, and waits for the rows of prepared branches, would keep these from their end.
-TEST_F(PoolOnPostgres, BranchesAtWorkLeavePlacesForTheEndsOfOthers) {
+// Otherwise branches blocked on the rows of prepared branches could starve phase two.
+TEST_F(PoolOnPostgres, ReservesSlotsForPhaseTwo) {
   on({.connections_max = 4, .connection_timeout = milliseconds(50)});
   const auto vowed = prepare(preparation_of("a"), 1, 10);
   std::vector<std::unique_ptr<branch>> at_work;
@@ -132,12 +132,12 @@ TEST_F(PoolOnPostgres, BranchesAtWorkLeavePlacesForTheEndsOfOthers) {
     refusal = code_of([&] { at_work.push_back(begin(preparation_of("b", at_work.size() + 1))); });
   EXPECT_EQ(refusal, "VOW-5210");
   EXPECT_EQ(at_work.size(), 2u);
-  EXPECT_NO_THROW(on().records()->make()) << "steps of actions have a place too";
+  EXPECT_NO_THROW(on().records()->make()) << "action callbacks have reserved slots too";
   vowed->commit();
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(PoolOnPostgres, ASessionThatDiedWhileIdleIsReplacedBeforeWorkBegins) {
+TEST_F(PoolOnPostgres, ReplacesSessionThatDiedWhileIdle) {
   for (int i = 0; i < 2; ++i) {
     prepare(preparation_of("b"), i, 10)->commit();
     ASSERT_EQ(on().idle(), 1u);
@@ -149,7 +149,7 @@ TEST_F(PoolOnPostgres, ASessionThatDiedWhileIdleIsReplacedBeforeWorkBegins) {
   EXPECT_EQ(balances(), "0=10 1=10 5=10");
 }
 
-TEST_F(PoolOnPostgres, AServerThatIsDownMayBeTriedAgain) {
+TEST_F(PoolOnPostgres, ConnectFailureIsRetryable) {
   server_.kill();
   try {
     (void)begin(preparation_of("b"));
@@ -160,11 +160,11 @@ TEST_F(PoolOnPostgres, AServerThatIsDownMayBeTriedAgain) {
   }
 }
 
-TEST_F(PoolOnPostgres, AllSessionsPrepareAsOneOwnerWhateverTheirRole) {
+TEST_F(PoolOnPostgres, PreparesUnderLoginRole) {
   ask("drop role if exists tenant; create role tenant; grant all on account to tenant");
   const auto as_tenant = connections([this] {
     auto made = std::make_unique<pqxx::connection>(dsn_);
-    // Which the tenant could not set.
+    // The tenant role may not set this parameter.
     run(*made, "set log_min_duration_statement = 5; set role tenant");
     return made;
   });
@@ -186,7 +186,7 @@ TEST_F(PoolOnPostgres, AllSessionsPrepareAsOneOwnerWhateverTheirRole) {
   EXPECT_EQ(balances(), "0=10 1=10");
 }
 
-// A pool that a program has had before Vow. Its sessions do not wait for the disk when they commit.
+// An application's own pool, whose sessions have synchronous_commit off.
 class PoolOfTheProgram {
  public:
   explicit PoolOfTheProgram(const std::string& dsn) : one_(dsn) {
@@ -205,7 +205,7 @@ class PoolOfTheProgram {
   bool is_taken_ = false;
 };
 
-TEST_F(PoolOnPostgres, ConnectionsOfTheProgramsOwnPoolGoBackThereAsTheyCame) {
+TEST_F(PoolOnPostgres, BorrowedConnectionsAreReturnedUnchanged) {
   ask("grant all on account to pg_monitor");
   PoolOfTheProgram pool(dsn_);
   server on(connections([&] { return pool.take(); }), {.connections_max = 1, .keep_connections = false});
@@ -237,10 +237,10 @@ TEST_F(PoolOnPostgres, ConnectionsOfTheProgramsOwnPoolGoBackThereAsTheyCame) {
   EXPECT_EQ(balances(), "1=10");
   { const auto left_alone = begin_on(on, preparation_of("b", 3)); }
   EXPECT_FALSE(pool.is_taken());
-  EXPECT_FALSE(pool.one().is_open()) << "a session in an unknown state went back";
+  EXPECT_FALSE(pool.one().is_open()) << "a session in an unknown state was returned to the pool";
 }
 
-TEST_F(PoolOnPostgres, WorkMayHaveSubtransactionsAndLargeObjects) {
+TEST_F(PoolOnPostgres, SupportsSubtransactionsAndLargeObjects) {
   const auto branch = begin(preparation_of("b"));
   pqxx::dbtransaction& db = work_of(*branch);
   db.exec("insert into account values (1, 10)");

@@ -1,5 +1,4 @@
-// That the header compiles against the user's libpqxx. What a resource does with a coordinator is tested
-// where there is one.
+// Checks that the public header compiles against libpqxx. The mixed tests cover its use with a coordinator.
 #include <type_traits>
 
 #include "vow/postgres.h"

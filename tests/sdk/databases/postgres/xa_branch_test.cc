@@ -1,4 +1,4 @@
-// What a branch on PostgreSQL promises while nothing goes wrong but processes and servers.
+// Tests PostgreSQL branches in normal operation and across process and server crashes.
 
 #include <csignal>
 
@@ -18,7 +18,7 @@ TEST_F(XaOnPostgres, NamesParse) {
   EXPECT_EQ(parsed, some_preparation);
 }
 
-TEST_F(XaOnPostgres, NothingIsSeenBeforeTheCommitAndAllOfItAfter) {
+TEST_F(XaOnPostgres, WorkIsInvisibleUntilCommit) {
   auto branch = begin(some_preparation);
   work_of(*branch).exec_params("insert into account values ($1, $2)", 1, 10);
   EXPECT_EQ(balances(), "");
@@ -31,7 +31,7 @@ TEST_F(XaOnPostgres, NothingIsSeenBeforeTheCommitAndAllOfItAfter) {
   EXPECT_EQ(prepared(), "0");
 }
 
-TEST_F(XaOnPostgres, ARollbackLeavesNothing) {
+TEST_F(XaOnPostgres, RollbackLeavesNothing) {
   prepare(some_preparation, 1, 10)->rollback();
   auto working = begin(preparation_of("b"));
   work_of(*working).exec("insert into account values (2, 20)");
@@ -40,7 +40,7 @@ TEST_F(XaOnPostgres, ARollbackLeavesNothing) {
   EXPECT_EQ(prepared(), "0");
 }
 
-TEST_F(XaOnPostgres, APreparedBranchHoldsNoConnection) {
+TEST_F(XaOnPostgres, PreparedBranchHoldsNoConnection) {
   on({.connections_max = 1});
   const auto first = prepare(some_preparation, 1, 10);
   const auto second = prepare(preparation_of("b"), 2, 20);
@@ -50,7 +50,7 @@ TEST_F(XaOnPostgres, APreparedBranchHoldsNoConnection) {
   EXPECT_EQ(balances(), "1=10 2=20");
 }
 
-TEST_F(XaOnPostgres, EndsMayBeRepeated) {
+TEST_F(XaOnPostgres, CommitAndRollbackAreIdempotent) {
   const auto committed = prepare(some_preparation, 1, 10);
   committed->commit();
   EXPECT_NO_THROW(committed->commit());
@@ -60,7 +60,7 @@ TEST_F(XaOnPostgres, EndsMayBeRepeated) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(XaOnPostgres, ADestroyedBranchStaysPreparedIfItWasAndIsLostIfNot) {
+TEST_F(XaOnPostgres, DestructorKeepsOnlyPreparedBranch) {
   const preparation left = name_of(prepare(some_preparation, 1, 10));
   {
     auto working = begin(preparation_of("b"));
@@ -69,12 +69,12 @@ TEST_F(XaOnPostgres, ADestroyedBranchStaysPreparedIfItWasAndIsLostIfNot) {
   EXPECT_EQ(prepared(), "1");
   on().commit_prepared(left);
   EXPECT_EQ(balances(), "1=10");
-  // The server has ended what was not prepared: nobody waits for its row.
+  // The server has rolled back the unprepared branch and released its locks.
   EXPECT_TRUE(comes_true(
       [&] { return ask("select count(*) from pg_locks where locktype = 'transactionid'") == "0"; }));
 }
 
-TEST_F(XaOnPostgres, APreparedBranchSurvivesTheServer) {
+TEST_F(XaOnPostgres, PreparedBranchSurvivesServerCrash) {
   const auto kept = prepare(some_preparation, 1, 10);
   const auto undone = prepare(preparation_of("b"), 2, 20);
   server_.kill();
@@ -85,7 +85,7 @@ TEST_F(XaOnPostgres, APreparedBranchSurvivesTheServer) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(XaOnPostgres, APreparedBranchSurvivesTheProcess) {
+TEST_F(XaOnPostgres, PreparedBranchSurvivesProcessCrash) {
   int ready[2];
   ASSERT_EQ(::pipe(ready), 0);
   const ::pid_t child = ::fork();
@@ -118,7 +118,7 @@ TEST_F(XaOnPostgres, ReadingVotesReadOnly) {
   EXPECT_EQ(on().idle(), 1u);
 }
 
-TEST_F(XaOnPostgres, WorkThatOnlyLocksIsPrepared) {
+TEST_F(XaOnPostgres, LockOnlyBranchIsPrepared) {
   ask("insert into account values (1, 10)");
   int nonce = 0;
   for (const char* lock : {"select * from account where id = 1 for update", "select * from account for share",
@@ -133,7 +133,7 @@ TEST_F(XaOnPostgres, WorkThatOnlyLocksIsPrepared) {
   }
 }
 
-TEST_F(XaOnPostgres, DeferredConstraintsRunAsTheWorkDid) {
+TEST_F(XaOnPostgres, DeferredConstraintsUseWorkSettings) {
   ask("create schema shop; create table shop.seen (id int); "
       "create function note() returns trigger language plpgsql as "
       "$$ begin insert into seen values (new.id); return null; end $$; "
@@ -147,7 +147,7 @@ TEST_F(XaOnPostgres, DeferredConstraintsRunAsTheWorkDid) {
   EXPECT_EQ(on().take()->run("show search_path").rows[0][0], "\"$user\", public");
 }
 
-TEST_F(XaOnPostgres, ALockIsHeldUntilTheEnd) {
+TEST_F(XaOnPostgres, HoldsLockUntilCommit) {
   ask("insert into account values (1, 10)");
   auto branch = begin(some_preparation);
   work_of(*branch).exec("select * from account for update");
@@ -158,10 +158,10 @@ TEST_F(XaOnPostgres, ALockIsHeldUntilTheEnd) {
   EXPECT_EQ(ask(taken), "1");
 }
 
-TEST_F(XaOnPostgres, ASerializableReadIsCheckedThoughItWroteNothing) {
+TEST_F(XaOnPostgres, SerializableReaderIsCommitted) {
   ask("insert into account values (1, 0), (2, 0)");
   on({.isolation = isolation::serializable});
-  // The reader sees the second's work but not the first's, which came before it: no order explains that.
+  // The reader sees the second transaction but not the first, which must precede it: a serialization anomaly.
   pqxx::connection first(dsn_), second(dsn_);
   run(first, "begin isolation level serializable; select sum(balance) from account");
   run(second, "begin isolation level serializable; update account set balance = 20 where id = 2; commit");
@@ -169,11 +169,11 @@ TEST_F(XaOnPostgres, ASerializableReadIsCheckedThoughItWroteNothing) {
   work_of(*reader).exec("select * from account");
   EXPECT_EQ(work_of(*reader).exec("show transaction_isolation")[0][0].as<std::string>(), "serializable");
   EXPECT_EQ(reader->prepare(), ballot::read_only);
-  // Only since the reader has committed, not rolled back, is this one the one to fail.
+  // This transaction fails only because the reader committed instead of rolling back.
   EXPECT_ANY_THROW(run(first, "update account set balance = -11 where id = 1"); run(first, "commit"));
 }
 
-TEST_F(XaOnPostgres, WorkIsIsolatedAsTheOptionsSay) {
+TEST_F(XaOnPostgres, AppliesIsolationOption) {
   ask("alter database " + ask("select current_database()") +
       " set default_transaction_isolation = serializable");
   const std::pair<isolation, const char*> levels[] = {{isolation::as_the_server_has_it, "serializable"},
@@ -186,7 +186,7 @@ TEST_F(XaOnPostgres, WorkIsIsolatedAsTheOptionsSay) {
   }
 }
 
-TEST_F(XaOnPostgres, ALockWaitEndsWithinTheBoundAndMayBeTriedAgain) {
+TEST_F(XaOnPostgres, LockTimeoutIsRetryable) {
   const auto holder = prepare(some_preparation, 1, 10);
   auto waiter = begin(preparation_of("b"), milliseconds(100));
   const auto start = std::chrono::steady_clock::now();
@@ -202,7 +202,7 @@ TEST_F(XaOnPostgres, ALockWaitEndsWithinTheBoundAndMayBeTriedAgain) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(XaOnPostgres, WhoWaitsForARowInVainIsToldWhoHasIt) {
+TEST_F(XaOnPostgres, LockTimeoutNamesHolder) {
   ask("insert into account values (1, 10)");
   on({.lock_timeout = milliseconds(20)});
   const auto why_not = [&] {
@@ -225,7 +225,7 @@ TEST_F(XaOnPostgres, WhoWaitsForARowInVainIsToldWhoHasIt) {
   EXPECT_EQ(why_not(), "it got the row");
 }
 
-TEST_F(XaOnPostgres, AMistakeInTheWorkMayNotBeTriedAgain) {
+TEST_F(XaOnPostgres, ApplicationErrorIsNotRetryable) {
   auto branch = begin(some_preparation);
   try {
     work_of(*branch).exec("select 1 / 0");
@@ -235,7 +235,7 @@ TEST_F(XaOnPostgres, AMistakeInTheWorkMayNotBeTriedAgain) {
   }
 }
 
-TEST_F(XaOnPostgres, BranchesAreAsDurableAsTheServerCan) {
+TEST_F(XaOnPostgres, ForcesSynchronousCommit) {
   ask("alter database " + ask("select current_database()") + " set synchronous_commit = off");
   auto branch = begin(some_preparation);
   EXPECT_EQ(work_of(*branch).exec("show synchronous_commit")[0][0].as<std::string>(), "on");

@@ -1,8 +1,8 @@
-// The connection is lost, or the server killed, inside PREPARE TRANSACTION and COMMIT PREPARED.
+// Tests lost connections and server crashes during PREPARE TRANSACTION and COMMIT PREPARED.
 //
-// Two gates hold a session inside PREPARE. Before: a statement in the same message waits for a lock that the test
-// holds. After: a synchronous standby that does not exist lets
-// the server wait when the preparation is on its disk, before it answers.
+// Two gates block a session inside PREPARE. The "before" gate is a statement in the same message that waits
+// for a lock held by the test. The "after" gate is a nonexistent synchronous standby, which blocks the server
+// after the flush and before the response.
 #include <future>
 
 #include <sys/socket.h>
@@ -12,7 +12,7 @@
 namespace vow::postgres {
 namespace {
 
-// Waits for a lock before it prepares anything.
+// A connection that waits for an advisory lock before each PREPARE.
 class GatedConnection final : public sql::connection {
  public:
   explicit GatedConnection(std::unique_ptr<sql::connection> to) : to_(std::move(to)) {}
@@ -35,7 +35,7 @@ class GatedConnection final : public sql::connection {
 
 class DoubtOnPostgres : public OnPostgres {
  protected:
-  // Is held up in PREPARE, before anything is prepared, while the test holds gate_.
+  // Blocks PREPARE before it takes effect, for as long as gate_ is open.
   void use_gate_before() {
     served_ = std::make_unique<server>(
         [connect = connecting()] { return std::make_unique<GatedConnection>(connect()); },
@@ -60,7 +60,7 @@ class DoubtOnPostgres : public OnPostgres {
     socket_ = work_of(*branch).conn().sock();
     return branch;
   }
-  // Another thread, since it waits in there.
+  // Calls prepare() on another thread, because it blocks.
   static std::future<std::string> preparing(branch& one) {
     return std::async(std::launch::async, [&one] {
       try {
@@ -95,7 +95,7 @@ class DoubtOnPostgres : public OnPostgres {
   int socket_ = -1;
 };
 
-TEST_F(DoubtOnPostgres, ConnectionLostAfterThePreparationWasMade) {
+TEST_F(DoubtOnPostgres, ConnectionLostAfterPrepare) {
   use_gate_after();
   auto branch = working();
   shut_gate_after();
@@ -109,7 +109,7 @@ TEST_F(DoubtOnPostgres, ConnectionLostAfterThePreparationWasMade) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(DoubtOnPostgres, ServerKilledAfterThePreparationWasMade) {
+TEST_F(DoubtOnPostgres, ServerKilledAfterPrepare) {
   use_gate_after();
   auto branch = working(true);
   shut_gate_after();
@@ -123,7 +123,7 @@ TEST_F(DoubtOnPostgres, ServerKilledAfterThePreparationWasMade) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(DoubtOnPostgres, ServerKilledBeforeThePreparationWasMade) {
+TEST_F(DoubtOnPostgres, ServerKilledBeforePrepare) {
   use_gate_before();
   auto branch = working();
   auto prepared_as = preparing(*branch);
@@ -136,7 +136,7 @@ TEST_F(DoubtOnPostgres, ServerKilledBeforeThePreparationWasMade) {
   EXPECT_EQ(balances(), "");
 }
 
-TEST_F(DoubtOnPostgres, ARepetitionThatGetsTheSameNameAfterACrashIsLeftAlone) {
+TEST_F(DoubtOnPostgres, KeepsRetryThatReusesNameAfterCrash) {
   doubt_timeout_ = milliseconds(50);
   use_gate_before();
   const auto first = working(true);
@@ -145,7 +145,7 @@ TEST_F(DoubtOnPostgres, ARepetitionThatGetsTheSameNameAfterACrashIsLeftAlone) {
   server_.kill();
   EXPECT_EQ(prepared_as.get(), "VOW-5219");
   server_.start(usual());
-  // A server gives the number out again only if nothing of the work has reached its log. So the test sets the name.
+  // The server reuses a transaction ID only if it never reached the WAL, so the test forces the name.
   const auto repeated = another();
   const auto second = repeated->begin(request(2));
   work_of(*second).exec("insert into account values (2, 20)");
@@ -154,13 +154,13 @@ TEST_F(DoubtOnPostgres, ARepetitionThatGetsTheSameNameAfterACrashIsLeftAlone) {
   EXPECT_EQ(prepared(), "1");
 }
 
-TEST_F(DoubtOnPostgres, AnAbsentNameIsNotBelievedWhileTheServerIsStillAtIt) {
+TEST_F(DoubtOnPostgres, WaitsWhileBackendIsStillPreparing) {
   use_gate_before();
   auto branch = working();
   auto prepared_as = preparing(*branch);
   ASSERT_TRUE(comes_true([&] { return waits("advisory"); }));
-  ::shutdown(socket_, SHUT_RDWR);  // the server's process does not notice: it is waiting
-  // It has looked, and found no name: its second session has asked, and is idle.
+  ::shutdown(socket_, SHUT_RDWR);  // the blocked backend does not notice
+  // Wait until the adapter has looked up the name on a second session and not found it.
   ASSERT_TRUE(comes_true([&] {
     return ask("select count(*) from pg_stat_activity where query like 'with seen as%' and state = 'idle' "
                "and datname = current_database()") == "1";
@@ -172,7 +172,7 @@ TEST_F(DoubtOnPostgres, AnAbsentNameIsNotBelievedWhileTheServerIsStillAtIt) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(DoubtOnPostgres, WhatIsNotFoundOutInTimeIsLeftToRecovery) {
+TEST_F(DoubtOnPostgres, UnresolvedPrepareIsLeftToRecovery) {
   doubt_timeout_ = milliseconds(200);
   use_gate_before();
   auto branch = working();
@@ -180,7 +180,7 @@ TEST_F(DoubtOnPostgres, WhatIsNotFoundOutInTimeIsLeftToRecovery) {
   ASSERT_TRUE(comes_true([&] { return waits("advisory"); }));
   ::shutdown(socket_, SHUT_RDWR);
   EXPECT_EQ(prepared_as.get(), "VOW-5219");
-  branch->rollback();  // there is nothing yet
+  branch->rollback();  // nothing is prepared yet
   gate_.reset();
   ASSERT_TRUE(comes_true([&] { return prepared() == "1"; }));
   const auto left = on().list_prepared();
@@ -191,7 +191,7 @@ TEST_F(DoubtOnPostgres, WhatIsNotFoundOutInTimeIsLeftToRecovery) {
   EXPECT_EQ(balances(), "");
 }
 
-TEST_F(DoubtOnPostgres, ConnectionLostInCommitAfterItWasMade) {
+TEST_F(DoubtOnPostgres, ConnectionLostAfterCommit) {
   use_gate_after();
   auto branch = working();
   ASSERT_EQ(branch->prepare(), ballot::prepared);
@@ -216,7 +216,7 @@ TEST_F(DoubtOnPostgres, ServerKilledInCommit) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(DoubtOnPostgres, AServerThatIsDownLeavesTheCommitToBeRepeated) {
+TEST_F(DoubtOnPostgres, CommitCanBeRepeatedAfterOutage) {
   use_gate_after_in(milliseconds(100));
   auto branch = working();
   ASSERT_EQ(branch->prepare(), ballot::prepared);

@@ -1,4 +1,4 @@
-// A request that comes twice: the second one finds what the first one left, or that it is still at it.
+// Tests that a duplicate request finds the original prepared or still running.
 #include "tests/sdk/databases/postgres/fixture.h"
 
 namespace vow::postgres {
@@ -9,7 +9,7 @@ constexpr const char* is_there_already = "VOW-5213";
 
 class RepeatOnPostgres : public OnPostgres {
  protected:
-  // Each attempt has a nonce of its own.
+  // Uses a new nonce for each attempt.
   std::unique_ptr<branch> try_to_begin(preparation as) {
     as.nonce = ++nonce_;
     return on().begin({.as = as,
@@ -20,7 +20,7 @@ class RepeatOnPostgres : public OnPostgres {
   std::string refusal_of(const std::string& name) {
     return code_of([&] { return try_to_begin(name); });
   }
-  // What an earlier request has left.
+  // Returns the preparation of an earlier request.
   preparation found(const std::string& name) {
     try {
       (void)try_to_begin(name);
@@ -35,7 +35,7 @@ class RepeatOnPostgres : public OnPostgres {
   std::uint64_t nonce_ = 0;
 };
 
-TEST_F(RepeatOnPostgres, TheFirstOneBegins) {
+TEST_F(RepeatOnPostgres, FirstRequestBegins) {
   const auto first = try_to_begin("b");
   insert(*first, 1);
   EXPECT_EQ(first->prepare(), ballot::prepared);
@@ -43,7 +43,7 @@ TEST_F(RepeatOnPostgres, TheFirstOneBegins) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(RepeatOnPostgres, AConcurrentDuplicateIsToldAtOnce) {
+TEST_F(RepeatOnPostgres, ConcurrentDuplicateFailsImmediately) {
   const auto first = try_to_begin("b");
   insert(*first, 1);
   EXPECT_EQ(refusal_of("b"), is_being_worked_on);
@@ -51,14 +51,14 @@ TEST_F(RepeatOnPostgres, AConcurrentDuplicateIsToldAtOnce) {
   EXPECT_EQ(first->prepare(), ballot::prepared);
 }
 
-TEST_F(RepeatOnPostgres, ADuplicateAfterPrepareFindsThePreparation) {
+TEST_F(RepeatOnPostgres, DuplicateFindsPreparation) {
   const auto first = try_to_begin("b");
   insert(*first, 1);
   ASSERT_EQ(first->prepare(), ballot::prepared);
   EXPECT_EQ(found("b"), name_of(first));
 }
 
-TEST_F(RepeatOnPostgres, ItFindsThePreparationAfterACrashToo) {
+TEST_F(RepeatOnPostgres, DuplicateFindsPreparationAfterCrash) {
   {
     const auto first = try_to_begin("b");
     insert(*first, 1);
@@ -70,17 +70,17 @@ TEST_F(RepeatOnPostgres, ItFindsThePreparationAfterACrashToo) {
   EXPECT_EQ(refusal_of("b"), is_there_already);
 }
 
-TEST_F(RepeatOnPostgres, APreparationThatWasNotGuardedIsFoundAsWell) {
+TEST_F(RepeatOnPostgres, FindsUnguardedPreparation) {
   const auto plain = prepare(preparation_of("b", 99), 1, 10);
   EXPECT_EQ(found("b"), name_of(plain));
 }
 
-TEST_F(RepeatOnPostgres, AfterTheEndItBeginsAnewUnderAnotherNonce) {
+TEST_F(RepeatOnPostgres, BeginsWithNewNonceAfterCommit) {
   const auto first = try_to_begin("b");
   insert(*first, 1);
   ASSERT_EQ(first->prepare(), ballot::prepared);
   first->commit();
-  const auto second = try_to_begin("b");  // the coordinator has decided without this nonce: it rolls back
+  const auto second = try_to_begin("b");  // the decision does not list this nonce, so it rolls back
   insert(*second, 2);
   EXPECT_EQ(second->prepare(), ballot::prepared);
   EXPECT_NE(name_of(second), name_of(first));
@@ -88,10 +88,10 @@ TEST_F(RepeatOnPostgres, AfterTheEndItBeginsAnewUnderAnotherNonce) {
   EXPECT_EQ(balances(), "1=10");
 }
 
-TEST_F(RepeatOnPostgres, OtherBranchesAreNotMistakenForIt) {
+TEST_F(RepeatOnPostgres, IgnoresOtherBranches) {
   const auto first = try_to_begin("b_1");
   insert(*first, 1);
-  // `_` stands for any character where a pattern is compared.
+  // `_` would be a wildcard in a LIKE pattern.
   EXPECT_EQ(refusal_of("bx1"), "");
   ASSERT_EQ(first->prepare(), ballot::prepared);
   EXPECT_EQ(refusal_of("b"), "");
@@ -101,11 +101,11 @@ TEST_F(RepeatOnPostgres, OtherBranchesAreNotMistakenForIt) {
   EXPECT_NO_THROW((void)try_to_begin(other));
 }
 
-TEST_F(RepeatOnPostgres, TheGuardIsNoWork) {
+TEST_F(RepeatOnPostgres, GuardLockDoesNotPreventReadOnlyVote) {
   const auto first = try_to_begin("b");
   work_of(*first).exec("select * from account");
   EXPECT_EQ(first->prepare(), ballot::read_only);
-  EXPECT_EQ(refusal_of("b"), "") << "it is let go with the branch";
+  EXPECT_EQ(refusal_of("b"), "") << "the guard lock must be released";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// For TYPED_TEST_SUITE: the databases on which a test runs.
+// The list of databases for TYPED_TEST_SUITE.
 #pragma once
 
 #include <string>

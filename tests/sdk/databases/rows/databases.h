@@ -1,4 +1,4 @@
-// A table of prices in a database of each kind, for tests that run on all of them.
+// A table of prices in each supported database, for typed tests.
 #pragma once
 
 #include <chrono>
@@ -17,10 +17,10 @@
 
 namespace vow::sdk {
 
-// Whether PostgreSQL waits for the disk. To be set before the first one is made.
+// Whether PostgreSQL uses fsync. Must be set before the first InPostgres is created.
 inline bool is_durable = false;
 
-// How long to wait for a row: longer than a slow machine takes, so that only a deadlock ends a wait.
+// Lock timeout, long enough that only deadlock detection ends a wait, even on a slow machine.
 inline constexpr std::chrono::milliseconds patience{50'000};
 
 inline constexpr const char* prices =
@@ -38,7 +38,7 @@ struct InPostgres {
     const pqxx::result found = db.exec(sql);
     return found.empty() ? std::string() : found[0][0].as<std::string>();
   }
-  // On a connection of its own, as another program. Waits for no lock.
+  // Runs a statement on a new connection, without waiting for locks.
   std::string outside(const std::string& sql) const {
     pqxx::connection other(dsn);
     pqxx::nontransaction work(other);

@@ -1,5 +1,5 @@
-// Transactions that wait for each other in two databases. Each waits for up to 50 s for a lock: only the search for
-// deadlocks can end this sooner.
+// Tests deadlocks across two databases. The lock timeout is 50 s, so only the deadlock detector can resolve
+// them in time.
 #include <atomic>
 #include <chrono>
 #include <functional>
@@ -27,8 +27,8 @@ class AcrossDatabasesTest : public World {
   using One = typename Pair::first_type;
   using Other = typename Pair::second_type;
 
-  // The older one has locked its row in the first database, and the younger in the second, before both go on to the
-  // other. `step` gets true for the first database.
+  // The older transaction locks its row in the first database and the younger in the second; then each
+  // requests the other row. `step` receives true for the first database.
   void cross(const std::function<void(tx& in, bool is_one)>& step) {
     connect(client_);
     std::latch both(2);
@@ -37,7 +37,8 @@ class AcrossDatabasesTest : public World {
     std::atomic<bool> one_has_both{false};
     const auto work = [&](std::atomic<int>& runs, bool begins_with_one) {
       client_.run("cross", [&](tx& in) {
-        // PostgreSQL gives a freed row to a newcomer if the waiter is slow to wake: that would be a second deadlock.
+        // PostgreSQL can grant a released row to a newcomer before the waiter wakes, causing a second
+        // deadlock.
         EXPECT_TRUE(eventually([&] { return runs == 0 || one_has_both; }));
         step(in, begins_with_one);
         if (runs++ == 0) both.arrive_and_wait();
@@ -68,7 +69,7 @@ using Pairs = ::testing::Types<std::pair<InPostgres, InPostgres>, std::pair<InMa
                                std::pair<InMariadb, InSqlite>>;
 TYPED_TEST_SUITE(AcrossDatabasesTest, Pairs);
 
-TYPED_TEST(AcrossDatabasesTest, OfTwoStatementsThatWaitForEachOtherTheYoungerGivesWay) {
+TYPED_TEST(AcrossDatabasesTest, YoungerIsVictimOfUpdateDeadlock) {
   this->cross([&](tx& in, bool is_one) {
     if (is_one)
       TypeParam::first_type::ask(this->one_->enlist(in), raise_tea);
@@ -79,19 +80,19 @@ TYPED_TEST(AcrossDatabasesTest, OfTwoStatementsThatWaitForEachOtherTheYoungerGiv
   EXPECT_EQ(this->in_other_.outside("select cents from price where item = 'tea'"), "2");
 }
 
-TYPED_TEST(AcrossDatabasesTest, OfTwoLocksLikewise) {
+TYPED_TEST(AcrossDatabasesTest, YoungerIsVictimOfLockDeadlock) {
   this->cross([&](tx& in, bool is_one) {
     EXPECT_TRUE(is_one ? this->one_->lock(in, "price", tea) : this->other_->lock(in, "price", tea));
   });
 }
 
-// Two services have a database each, and their callers have none. One calls them in the other order.
+// Two services with one database each, called in opposite orders by callers that have no database.
 class AcrossServicesTest : public World {
  protected:
   struct Service {
     explicit Service(const client_options& options)
         : client(options), prices(in_database.serve(client, options.process)) {}
-    // Answers a call of that transaction, as over the network.
+    // Serves a simulated remote call of the transaction.
     void raise(tx& by) {
       call call = by.call();
       const reply done = client.serve("raise", call.headers(),
@@ -109,7 +110,7 @@ class AcrossServicesTest : public World {
   Service coffee_{options("coffee")};
 };
 
-TEST_F(AcrossServicesTest, ADeadlockOfTheirCallersEnds) {
+TEST_F(AcrossServicesTest, ResolvesDeadlockBetweenCallers) {
   std::latch both(2);
   const auto work = [&](Service& first, Service& second) {
     client caller(options("caller"));

@@ -1,4 +1,4 @@
-// A database refuses the holder of a named lock once a later one has been there.
+// Tests that a database rejects a fencing token once it has seen a higher one.
 #include <gmock/gmock.h>
 
 #include "tests/sdk/client/fixture.h"
@@ -25,7 +25,7 @@ class FencesTest : public World {
 };
 TYPED_TEST_SUITE(FencesTest, Databases, NameOfDatabase);
 
-TYPED_TEST(FencesTest, RefuseOnlyALowerTokenOfTheSameName) {
+TYPED_TEST(FencesTest, RejectOnlyLowerTokenOfSameName) {
   constexpr std::uint64_t token = 1'800'000'000'000'001;
   for (const std::uint64_t each : {token, token, token + 1}) this->write_under(each);
   EXPECT_THROW(this->write_under(token), lock_lost);
@@ -33,7 +33,7 @@ TYPED_TEST(FencesTest, RefuseOnlyALowerTokenOfTheSameName) {
   EXPECT_EQ(this->cents(), "6");
 }
 
-TYPED_TEST(FencesTest, CountIfTheHolderOnlyReadsButNotIfItRollsBack) {
+TYPED_TEST(FencesTest, PersistOnReadButNotOnRollback) {
   this->client_.run("read", [&](tx& in) { this->prices_->fence(in, "job", 7); });
   EXPECT_THROW(this->write_under(6), lock_lost);
   tx undone = this->client_.begin("undone");
@@ -42,7 +42,7 @@ TYPED_TEST(FencesTest, CountIfTheHolderOnlyReadsButNotIfItRollsBack) {
   this->write_under(7);
 }
 
-TYPED_TEST(FencesTest, LetNobodyCommitWhoCatchesTheirRefusal) {
+TYPED_TEST(FencesTest, PreventCommitWhenErrorIsCaught) {
   this->write_under(7);
   const auto careless = [&](tx& in) {
     EXPECT_THROW(this->prices_->fence(in, "job", 6), lock_lost);
@@ -52,7 +52,7 @@ TYPED_TEST(FencesTest, LetNobodyCommitWhoCatchesTheirRefusal) {
   EXPECT_EQ(this->cents(), "1");
 }
 
-TYPED_TEST(FencesTest, MakeTheirTableAlsoAfterTheWorkHasBegunAndKnowALockThatIsReleased) {
+TYPED_TEST(FencesTest, CreateTableLateAndDetectReleasedLock) {
   lock held = this->client_.lock("job");
   const auto work = [&](tx& in) {
     (void)this->prices_->enlist(in);
@@ -66,7 +66,7 @@ TYPED_TEST(FencesTest, MakeTheirTableAlsoAfterTheWorkHasBegunAndKnowALockThatIsR
   EXPECT_EQ(this->cents(), "1");
 }
 
-TYPED_TEST(FencesTest, KeepLaterHoldersOutWhileABranchIsPreparedAlsoIfTheTokenIsTheSame) {
+TYPED_TEST(FencesTest, BlockLaterHoldersWhilePrepared) {
   this->write_under(7);
   tx caller = this->client_.begin("caller");
   call request = caller.call();
@@ -82,7 +82,7 @@ TYPED_TEST(FencesTest, KeepLaterHoldersOutWhileABranchIsPreparedAlsoIfTheTokenIs
 
 using FencesInPostgres = FencesTest<InPostgres>;
 
-TEST_F(FencesInPostgres, WorkWithTheRoleOfTheConnectionAndLeaveThatOfTheTransaction) {
+TEST_F(FencesInPostgres, PreserveTransactionRole) {
   in_.outside("create role clerk; create role tenant in role clerk");
   const auto as_clerk = in_.serve(client_, "as clerk", "set role clerk");
   client_.run("work", [&](tx& in) {

@@ -1,4 +1,4 @@
-// Locks on rows, and versions of rows: the same words mean the same in all databases.
+// Tests that row locks and version checks behave the same in all databases.
 #include <chrono>
 #include <string>
 #include <thread>
@@ -65,7 +65,7 @@ class RowsTest : public World {
 
 TYPED_TEST_SUITE(RowsTest, Databases, NameOfDatabase);
 
-TYPED_TEST(RowsTest, WhoLocksBeforeReadingOverwritesNothing) {
+TYPED_TEST(RowsTest, LockBeforeReadPreventsLostUpdate) {
   this->on_threads(6, [&] {
     for (int i = 0; i < 10; ++i) {
       this->client_.run("raise", [&](tx& in) {
@@ -77,7 +77,7 @@ TYPED_TEST(RowsTest, WhoLocksBeforeReadingOverwritesNothing) {
   EXPECT_EQ(this->cents(), "60");
 }
 
-TYPED_TEST(RowsTest, WhoLocksAfterReadingSeesWhatItHasLocked) {
+TYPED_TEST(RowsTest, LockAfterReadSeesLatestRow) {
   this->on_threads(4, [&] {
     for (int i = 0; i < 10; ++i) {
       this->client_.run("raise", [&](tx& in) {
@@ -90,7 +90,7 @@ TYPED_TEST(RowsTest, WhoLocksAfterReadingSeesWhatItHasLocked) {
   EXPECT_EQ(this->cents(), "40");
 }
 
-TYPED_TEST(RowsTest, WhoAdvancesTheVersionOverwritesNothing) {
+TYPED_TEST(RowsTest, AdvancePreventsLostUpdate) {
   this->on_threads(6, [&] {
     for (int i = 0; i < 10; ++i) {
       this->client_.run("raise", [&](tx& in) {
@@ -105,7 +105,7 @@ TYPED_TEST(RowsTest, WhoAdvancesTheVersionOverwritesNothing) {
   EXPECT_EQ(this->in_.outside("select version from price where item = 'tea'"), "60");
 }
 
-TYPED_TEST(RowsTest, AStepOfAnActionLocksAndComparesAsATransactionDoes) {
+TYPED_TEST(RowsTest, ActionsCanLockAndCheckVersions) {
   const auto done = [](auto&&, const branch_info&, std::string&) {};
   const auto raise = [this](auto&& db, const branch_info& in, std::string& how) {
     const auto read = [&](const std::string& column) {
@@ -127,9 +127,9 @@ TYPED_TEST(RowsTest, AStepOfAnActionLocksAndComparesAsATransactionDoes) {
   EXPECT_EQ(this->cents(), "40");
 }
 
-// When a transaction is run again, it locks the rows on which it has lost. A step that asks for one of them would wait for
-// its own transaction.
-TYPED_TEST(RowsTest, AStepFindsItsRowFreeWhenTheTransactionIsRunAgain) {
+// A retried transaction locks the rows on which it had a conflict. An action that requested one of them would
+// deadlock with its own transaction.
+TYPED_TEST(RowsTest, ActionDoesNotBlockOnRetriedTransaction) {
   const auto done = [](auto&&, const branch_info&, std::string&) {};
   const action locked = this->prices_->tcc(
       "lock",
@@ -137,7 +137,7 @@ TYPED_TEST(RowsTest, AStepFindsItsRowFreeWhenTheTransactionIsRunAgain) {
         EXPECT_TRUE(this->prices_->lock(in, "price", tea));
       },
       done, done);
-  // In SQLite a transaction uses its actions before its first statement.
+  // In SQLite, actions must run before the transaction's first statement.
   const bool acts_first = std::is_same_v<TypeParam, InSqlite>;
   int attempts = 0;
   this->client_.run("raise", {.timeout = 10s}, [&](tx& in) {
@@ -150,7 +150,7 @@ TYPED_TEST(RowsTest, AStepFindsItsRowFreeWhenTheTransactionIsRunAgain) {
   EXPECT_EQ(attempts, 2);
 }
 
-TYPED_TEST(RowsTest, AStepIsToldWhatIsWrongWithItsRows) {
+TYPED_TEST(RowsTest, ActionReportsRowErrors) {
   const auto code_of = [&](const action& what) {
     try {
       this->client_.run("ask", {.retry = retry::never()}, [&](tx& in) { what(in); });
@@ -181,7 +181,7 @@ TYPED_TEST(RowsTest, AStepIsToldWhatIsWrongWithItsRows) {
   EXPECT_EQ(code_of(this->prices_->hooks("nowhere", nowhere, nothing, nothing)), "VOW-5028");
 }
 
-TYPED_TEST(RowsTest, WhatWasExpectedIsReadAgainIfItHasChanged) {
+TYPED_TEST(RowsTest, RetriesAfterVersionMismatch) {
   const int old = 0;
   this->in_.outside("update price set version = 1, cents = 7 where item = 'tea'");
   int attempts = 0;
@@ -194,8 +194,8 @@ TYPED_TEST(RowsTest, WhatWasExpectedIsReadAgainIfItHasChanged) {
   EXPECT_EQ(this->in_.outside("select cents from price where item = 'milk'"), "70");
 }
 
-// What a form has shown to a user, for example. Its transaction locks the row when it begins again, and then knows.
-TYPED_TEST(RowsTest, AVersionFromOutsideIsNotTriedForLong) {
+// For example, a version shown in a form. The retry locks the row, which proves that the version is stale.
+TYPED_TEST(RowsTest, StaleExternalVersionFailsAfterOneRetry) {
   int attempts = 0;
   try {
     this->client_.run("save", [&](tx& in) {
@@ -212,7 +212,7 @@ TYPED_TEST(RowsTest, AVersionFromOutsideIsNotTriedForLong) {
   EXPECT_EQ(this->cents(), "0");
 }
 
-TYPED_TEST(RowsTest, NobodyCommitsWhoWentOnAfterAConflict) {
+TYPED_TEST(RowsTest, CaughtConflictPreventsCommit) {
   const auto go_on = [&](tx& in) {
     this->write(in, 5);
     EXPECT_THROW(this->prices_->advance(in, "price", tea, 17), conflict);
@@ -226,9 +226,9 @@ TYPED_TEST(RowsTest, NobodyCommitsWhoWentOnAfterAConflict) {
   EXPECT_EQ(this->cents(), "0");
 }
 
-// Whether its transaction has changed other rows of this database, or none.
-TYPED_TEST(RowsTest, WhatIsLockedStaysSoUntilTheTransactionHasEnded) {
-  this->prices_.reset();  // SQLite lets one process open a file once
+// Covers branches with and without writes to other rows.
+TYPED_TEST(RowsTest, HoldsLocksUntilTransactionFinishes) {
+  this->prices_.reset();  // a process may open a SQLite file only once
   const auto database = this->in_.open();
   for (const auto what : {row_request::kind::lock, row_request::kind::keep, row_request::kind::expect}) {
     for (const bool also_writes : {true, false}) {
@@ -248,7 +248,7 @@ TYPED_TEST(RowsTest, WhatIsLockedStaysSoUntilTheTransactionHasEnded) {
   }
 }
 
-TYPED_TEST(RowsTest, WhoLocksSeveralNeedsNoOrder) {
+TYPED_TEST(RowsTest, LockAllAvoidsDeadlocks) {
   std::atomic<int> attempts = 0;
   std::atomic<bool> turned = false;
   this->on_threads(4, [&] {
@@ -261,10 +261,10 @@ TYPED_TEST(RowsTest, WhoLocksSeveralNeedsNoOrder) {
       });
     }
   });
-  EXPECT_EQ(attempts, 80) << "some have waited for each other";
+  EXPECT_EQ(attempts, 80) << "a deadlock caused a retry";
 }
 
-TYPED_TEST(RowsTest, NothingThatIsGivenBecomesSql) {
+TYPED_TEST(RowsTest, PreventsSqlInjection) {
   const std::string odd = "it's \\' \"`odd`\" -- \xc3\xa9";
   this->client_.run("add", [&](tx& in) {
     auto&& db = this->prices_->enlist(in);
@@ -288,7 +288,7 @@ TYPED_TEST(RowsTest, NothingThatIsGivenBecomesSql) {
   EXPECT_EQ(asked("price where 1 = 1 --", tea), "VOW-5028");
 }
 
-TYPED_TEST(RowsTest, TheDoctorNamesTablesWithoutVersionsIfOthersHaveThem) {
+TYPED_TEST(RowsTest, DoctorReportsMissingVersionColumns) {
   const auto said = [&] { return to_text(doctor(*this->prices_)); };
   EXPECT_THAT(said(), ::testing::Not(HasSubstr("VOW-5166")));
   this->in_.outside("create table shelf (place int)");

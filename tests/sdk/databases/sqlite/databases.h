@@ -1,4 +1,4 @@
-// Databases for tests of the adapter: what is in them, and transactions' names.
+// Fixture and helpers for the SQLite adapter's tests.
 #pragma once
 
 #include <atomic>
@@ -18,7 +18,7 @@
 
 namespace vow::sqlite {
 
-// As a program of users' has it.
+// Binds SQLite as an application would.
 inline const bool is_linked = [] {
   use(linked);
   return true;
@@ -43,7 +43,7 @@ inline database::clock::time_point in(std::chrono::milliseconds time) {
 }
 inline database::clock::time_point soon() { return in(std::chrono::seconds(10)); }
 
-// A plain connection, of a program that knows nothing of Vow.
+// A connection of an application that does not use Vow.
 class plain {
  public:
   explicit plain(const std::string& path) {
@@ -55,7 +55,7 @@ class plain {
   plain(const plain&) = delete;
   plain& operator=(const plain&) = delete;
 
-  // What SQLite says against it; empty: nothing.
+  // Returns SQLite's error message, or an empty string on success.
   std::string run(const std::string& sql) {
     return sqlite3_exec(is_, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK ? "" : sqlite3_errmsg(is_);
   }
@@ -72,7 +72,7 @@ inline std::string printed(const value& is) {
   std::string text;
   if (is.type == SQLITE_INTEGER) return std::to_string(is.integer);
   if (is.type == SQLITE_NULL) return "NULL";
-  for (const char c : bytes.take()) {  // readable where it can be, exact everywhere
+  for (const char c : bytes.take()) {  // escape unprintable bytes
     constexpr const char* digits = "0123456789abcdef";
     const auto byte = static_cast<unsigned char>(c);
     if (byte >= ' ' && byte < 127) {
@@ -84,7 +84,7 @@ inline std::string printed(const value& is) {
   return text;
 }
 
-// All that is in the user's tables, and the schema, to the bit; and that the file is sound.
+// Returns an exact dump of the application's schema and data, with the result of an integrity check.
 inline std::string content(const std::string& path) {
   plain from(path);
   std::string all = "integrity: " + from.text("PRAGMA integrity_check") + "\n";
@@ -111,7 +111,7 @@ inline std::string content(const std::string& path) {
   return all;
 }
 
-// Does `work` in a branch, up to its vote.
+// Runs `work` in a branch and prepares it.
 inline preparation prepare(database& on, const std::string& work) {
   const preparation as = new_preparation();
   xa_branch branch(on, as, soon());
@@ -120,7 +120,7 @@ inline preparation prepare(database& on, const std::string& work) {
   return as;
 }
 
-// foreign_keys as most programs have it.
+// Returns options that enable foreign keys.
 inline options with_foreign_keys() {
   return {.on_open = [](sqlite3* on) { execute(on, "PRAGMA foreign_keys = ON"); }};
 }
@@ -133,7 +133,7 @@ class OnSqlite : public ::testing::Test {
   const std::string path_ = directory_.path() + "/user.db";
 };
 
-// The code of what `work` throws; empty: nothing.
+// Returns the code of the error that `work` throws, or an empty string.
 template <class Work>
 std::string code_of(Work&& work) {
   try {

@@ -1,5 +1,4 @@
-// SQLite's usual file system, which kills the process as it is about to write, truncate or sync a file for
-// the nth time.
+// A wrapper of the default VFS that kills the process just before the nth write, truncate or sync.
 #pragma once
 
 #include <csignal>
@@ -12,7 +11,7 @@
 
 namespace vow::testing {
 
-// One at a time.
+// Only one instance may exist at a time.
 class DeadlyVfs {
  public:
   explicit DeadlyVfs(int nth) {

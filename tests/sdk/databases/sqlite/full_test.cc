@@ -1,4 +1,4 @@
-// A database that may not grow any more, as on a full disk.
+// Tests a database that cannot grow, as on a full disk.
 #include <gtest/gtest.h>
 
 #include "tests/sdk/databases/sqlite/databases.h"
@@ -13,7 +13,7 @@ class FullSqlite : public OnSqlite {
     database on(path_);
     record_book(on, std::chrono::hours(1)).make();
   }
-  // So many pages more than now.
+  // Limits growth to `pages` more pages.
   static void leave_room(sqlite3* on, int pages) {
     execute(on, "PRAGMA max_page_count = " + std::to_string(integer_of(on, "PRAGMA page_count") + pages));
   }
@@ -22,7 +22,7 @@ class FullSqlite : public OnSqlite {
   std::string rows() { return plain(path_).text("SELECT group_concat(a) FROM t"); }
 };
 
-TEST_F(FullSqlite, LeavesNothingOfWorkThatCannotBePrepared) {
+TEST_F(FullSqlite, FailedPrepareLeavesNothing) {
   for (const int pages : {0, 10, 30}) {
     database full(path_, {.on_open = [pages](sqlite3* on) { leave_room(on, pages); }});
     const auto work_in_vain = [&] {
@@ -34,10 +34,10 @@ TEST_F(FullSqlite, LeavesNothingOfWorkThatCannotBePrepared) {
     EXPECT_TRUE(list_prepared(full).empty());
     EXPECT_EQ(rows(), "1");
   }
-  EXPECT_EQ(plain(path_).run("INSERT INTO t VALUES (3, 0)"), "") << "nobody holds it";
+  EXPECT_EQ(plain(path_).run("INSERT INTO t VALUES (3, 0)"), "") << "the database must not be held";
 }
 
-TEST_F(FullSqlite, CommitsWhatWasPreparedOnceThereIsRoom) {
+TEST_F(FullSqlite, CommitSucceedsOnceSpaceIsFreed) {
   preparation as;
   {
     database on(path_);

@@ -1,4 +1,4 @@
-// Who gets the one connection, and when.
+// Tests the order in which threads get the connection.
 #include <atomic>
 #include <chrono>
 #include <memory>
@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 
 line::clock::time_point in(std::chrono::milliseconds time) { return line::clock::now() + time; }
 
-TEST(LineOnSqlite, GivesTheConnectionInTheOrderOfArrival) {
+TEST(ConnectionQueue, GrantsInFifoOrder) {
   line all;
   ASSERT_TRUE(all.take_between(in(0ms)));
   std::vector<std::unique_ptr<line::place>> places;
@@ -41,25 +41,25 @@ TEST(LineOnSqlite, GivesTheConnectionInTheOrderOfArrival) {
   EXPECT_EQ(order, (std::vector<int>{0, 1, 2, 3, 4, 5, 6, 7}));
 }
 
-// Whoever waits is told, or does not get it: it never looks by itself.
+// A poll interval so long that waiters depend on notification.
 constexpr auto never = std::chrono::hours(1);
 
-TEST(LineOnSqlite, LetsThoseBetweenPassWhileABranchHolds) {
+TEST(ConnectionQueue, PriorityBypassesPreparedHolder) {
   line all(never);
-  all.is_held("somebody");
+  all.is_held("branch b1");
   line::place first(all);
   EXPECT_FALSE(first.take(in(0ms)));
-  EXPECT_EQ(all.obstacle(), "it is held by somebody");
+  EXPECT_EQ(all.obstacle(), "it is held by branch b1");
   ASSERT_TRUE(all.take_between(in(0ms)));
   all.may_be_free();
-  EXPECT_FALSE(first.take(in(0ms))) << "two use the connection";
-  EXPECT_EQ(all.obstacle(), "another branch of this process is at work in it");
+  EXPECT_FALSE(first.take(in(0ms))) << "the connection was granted twice";
+  EXPECT_EQ(all.obstacle(), "another branch of this process is active in it");
   all.give_back();
   EXPECT_TRUE(first.take(in(0ms)));
 }
 
-// Who looks for what is left prepared would else wait as long as there is work.
-TEST(LineOnSqlite, LetsThoseBetweenGoFirst) {
+// Otherwise continuous work would starve recovery.
+TEST(ConnectionQueue, PriorityGoesFirst) {
   line all(never);
   line::place at_work(all);
   int let_pass = 0;
@@ -74,9 +74,9 @@ TEST(LineOnSqlite, LetsThoseBetweenGoFirst) {
       all.give_back();
     });
     while (!is_there) std::this_thread::yield();
-    std::this_thread::sleep_for(1ms);  // now it waits, unless this machine is busy
+    std::this_thread::sleep_for(1ms);  // lets the thread block, unless the machine is busy
     all.give_back();
-    ASSERT_TRUE(at_work.take(in(10'000ms)));  // at once, as under load
+    ASSERT_TRUE(at_work.take(in(10'000ms)));  // immediately, as under load
     if (has_passed) ++let_pass;
     all.give_back();
     between.join();
@@ -84,7 +84,7 @@ TEST(LineOnSqlite, LetsThoseBetweenGoFirst) {
   EXPECT_GT(let_pass, 50);
 }
 
-TEST(LineOnSqlite, DoesNotWaitForThoseBetweenWhoHaveGivenUp) {
+TEST(ConnectionQueue, IgnoresTimedOutPriorityWaiter) {
   line all(never);
   line::place first(all);
   ASSERT_TRUE(all.take_between(in(0ms)));
@@ -93,25 +93,25 @@ TEST(LineOnSqlite, DoesNotWaitForThoseBetweenWhoHaveGivenUp) {
   EXPECT_TRUE(first.take(in(0ms)));
 }
 
-TEST(LineOnSqlite, WakesTheFirstWhenTheHoldEnds) {
+TEST(ConnectionQueue, WakesHeadWhenHolderFinishes) {
   line all(never);
   line::place first(all);
-  for (int i = 0; i < 100; ++i) {  // mostly it waits by then
-    all.is_held("somebody");
+  for (int i = 0; i < 100; ++i) {  // the head is usually blocked by then
+    all.is_held("branch b1");
     const std::jthread ends([&] { all.may_be_free(); });
-    ASSERT_TRUE(first.take(in(10'000ms))) << "it was never told";
+    ASSERT_TRUE(first.take(in(10'000ms))) << "the head was not notified";
     all.give_back();
   }
 }
 
-TEST(LineOnSqlite, LooksByItselfWhereNobodyTells) {
+TEST(ConnectionQueue, PollsWithoutNotification) {
   line all;
   all.is_held("another process");
   line::place first(all);
   EXPECT_TRUE(first.take(in(10'000ms)));
 }
 
-TEST(LineOnSqlite, LeavingMakesRoomForTheNext) {
+TEST(ConnectionQueue, NextAdvancesWhenHeadLeaves) {
   line all;
   auto first = std::make_unique<line::place>(all);
   line::place second(all);

@@ -1,4 +1,4 @@
-// What the statements of a branch may not do, and how they learn it.
+// Tests the statements and configurations that the adapter rejects.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/wait.h>
@@ -24,7 +24,7 @@ class PermissionsOnSqlite : public OnSqlite {
   }
 };
 
-TEST_F(PermissionsOnSqlite, WhatCannotBeKeptIsRefusedBeforeItRuns) {
+TEST_F(PermissionsOnSqlite, RejectsUnsupportedStatements) {
   database on(path_);
   const std::string before = content(path_);
   const std::pair<const char*, const char*> refused[] = {
@@ -43,10 +43,10 @@ TEST_F(PermissionsOnSqlite, WhatCannotBeKeptIsRefusedBeforeItRuns) {
       {"DELETE FROM words_content", "belongs to a virtual table"},
       {"UPDATE vow_branch SET state='prepared'", "belongs to Vow"},
       {"UPDATE sqlite_sequence SET seq=9", "belongs to SQLite"},
-      {"COMMIT", "the transaction is Vow's"},
-      {"ROLLBACK", "the transaction is Vow's"},
-      {"BEGIN", "the transaction is Vow's"},
-      {"ROLLBACK TO vow_work", "belong to Vow"},
+      {"COMMIT", "Vow controls the transaction"},
+      {"ROLLBACK", "Vow controls the transaction"},
+      {"BEGIN", "Vow controls the transaction"},
+      {"ROLLBACK TO vow_work", "are reserved"},
       {"PRAGMA synchronous = OFF", "changes settings"},
       {"PRAGMA journal_mode = DELETE", "changes settings"},
       {"PRAGMA user_version = 5", "changes settings"},
@@ -62,7 +62,7 @@ TEST_F(PermissionsOnSqlite, WhatCannotBeKeptIsRefusedBeforeItRuns) {
   EXPECT_EQ(content(path_), before);
 }
 
-TEST_F(PermissionsOnSqlite, ReadingAndAskingAreFree) {
+TEST_F(PermissionsOnSqlite, AllowsReadsAndReadOnlyPragmas) {
   database on(path_);
   xa_branch branch(on, new_preparation(), soon());
   for (const char* sql : {"SELECT * FROM words WHERE words MATCH 'x'", "PRAGMA table_info(t)",
@@ -74,9 +74,9 @@ TEST_F(PermissionsOnSqlite, ReadingAndAskingAreFree) {
   }
 }
 
-TEST_F(PermissionsOnSqlite, AStatementKeptFromABranchWritesNothingAfterIt) {
+TEST_F(PermissionsOnSqlite, LeakedStatementCannotWrite) {
   database on(path_);
-  rollback_prepared(on, new_preparation());  // makes vow_branch: nothing is compiled again after this
+  rollback_prepared(on, new_preparation());  // creates vow_branch, so that no later recompilation occurs
   xa_branch branch(on, new_preparation(), soon());
   sqlite3* const kept_connection = branch.connection();
   statement kept(kept_connection, "UPDATE t SET a = 50");
@@ -86,23 +86,23 @@ TEST_F(PermissionsOnSqlite, AStatementKeptFromABranchWritesNothingAfterIt) {
   EXPECT_EQ(plain(path_).text("SELECT a FROM t"), "1");
 }
 
-TEST_F(PermissionsOnSqlite, ADatabaseThatCouldLoseAVowIsRefused) {
+TEST_F(PermissionsOnSqlite, RejectsNonDurableDatabase) {
   const auto weak = [](sqlite3* on) { execute(on, "PRAGMA synchronous = NORMAL"); };
   EXPECT_EQ(code_of([&] { const database on(path_, {.on_open = weak}); }), "VOW-5153");
   const database allowed(path_, {.on_open = weak, .may_lose_on_power_failure = true});
 }
 
-TEST_F(PermissionsOnSqlite, ASecondConnectionOfTheProcessIsRefused) {
+TEST_F(PermissionsOnSqlite, RejectsSecondConnection) {
   const database first(path_);
   EXPECT_EQ(code_of([&] { const database second(path_); }), "VOW-5156");
 }
 
-TEST_F(PermissionsOnSqlite, AConnectionOfTheProgramsOwnIsUsedAndLeftAsItWas) {
+TEST_F(PermissionsOnSqlite, RestoresApplicationConnection) {
   plain program(path_);
   const options how{.connection = {program.connection(), [](sqlite3*) {}}};
   {
     database on(path_, how);
-    EXPECT_NE(program.run("UPDATE t SET a = 2"), "") << "outside of a branch";
+    EXPECT_NE(program.run("UPDATE t SET a = 2"), "") << "outside a branch";
     const preparation as = new_preparation();
     xa_branch branch(on, as, soon());
     EXPECT_EQ(program.run("UPDATE t SET a = 3"), "");
@@ -113,7 +113,7 @@ TEST_F(PermissionsOnSqlite, AConnectionOfTheProgramsOwnIsUsedAndLeftAsItWas) {
   EXPECT_EQ(plain(path_).text("SELECT a FROM t"), "13");
 }
 
-TEST_F(PermissionsOnSqlite, AResourceMayBeGivenTheConnectionOnce) {
+TEST_F(PermissionsOnSqlite, RejectsSecondResourceOnConnection) {
   plain program(path_);
   const std::shared_ptr<sqlite3> connection(program.connection(), [](sqlite3*) {});
   client_options nowhere;
@@ -121,10 +121,10 @@ TEST_F(PermissionsOnSqlite, AResourceMayBeGivenTheConnectionOnce) {
   client client(nowhere);
   resource first(client, "first", connection);
   EXPECT_EQ(code_of([&] { resource(client, "second", connection); }), "VOW-5156");
-  EXPECT_NE(program.run("UPDATE t SET a = 2"), "") << "the second one took the first one's authorizer away";
+  EXPECT_NE(program.run("UPDATE t SET a = 2"), "") << "the second resource removed the authorizer";
 }
 
-TEST_F(PermissionsOnSqlite, AHookOfTheProgramIsNotReplacedSilently) {
+TEST_F(PermissionsOnSqlite, DetectsApplicationHook) {
   plain program(path_);
   const auto set_hook = [&] {
     sqlite3_commit_hook(
@@ -144,7 +144,7 @@ TEST_F(PermissionsOnSqlite, AHookOfTheProgramIsNotReplacedSilently) {
   }
 }
 
-TEST_F(PermissionsOnSqlite, AFileThatCannotBeUsedIsNamed) {
+TEST_F(PermissionsOnSqlite, ReportsUnusableFile) {
   EXPECT_EQ(code_of([] { const database none("/nonexistent/x.db"); }), "VOW-5151");
   EXPECT_EQ(code_of([] { const database volatile_one(":memory:"); }), "VOW-5152");
   const std::string wide = directory_.path() + "/wide.db";
@@ -154,7 +154,7 @@ TEST_F(PermissionsOnSqlite, AFileThatCannotBeUsedIsNamed) {
   EXPECT_EQ(code_of([&] { const database on(path_, {.on_open = temporary}); }), "VOW-5155");
 }
 
-TEST_F(PermissionsOnSqlite, AChildOfForkIsToldToOpenItsOwn) {
+TEST_F(PermissionsOnSqlite, RejectsUseAfterFork) {
   database on(path_);
   const pid_t child = ::fork();
   if (child == 0) ::_exit(code_of([&] { (void)list_prepared(on); }) == "VOW-5157" ? 0 : 1);
@@ -163,7 +163,7 @@ TEST_F(PermissionsOnSqlite, AChildOfForkIsToldToOpenItsOwn) {
   EXPECT_EQ(status, 0);
 }
 
-TEST_F(PermissionsOnSqlite, KeysThatTheHookMisreadsAreRefused) {
+TEST_F(PermissionsOnSqlite, RejectsKeysThatHookMisreads) {
   make(
       "CREATE TABLE r(x REAL, id INTEGER PRIMARY KEY) WITHOUT ROWID;"
       "CREATE TABLE g(v AS (k||'x'), k TEXT PRIMARY KEY) WITHOUT ROWID; CREATE TABLE h(rowid, oid, _rowid_)");

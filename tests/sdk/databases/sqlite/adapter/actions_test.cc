@@ -1,4 +1,4 @@
-// Actions whose records SQLite keeps.
+// Runs the action contract tests on SQLite.
 #include "participant-sdk/databases/sqlite/adapter/barrier_store.h"
 #include "tests/sdk/databases/sqlite/databases.h"
 #include "tests/sdk/tcc/contract.h"
@@ -10,7 +10,7 @@ class SqliteLedger final : public sdk::Ledger {
  public:
   SqliteLedger() { plain(path_).run("CREATE TABLE account(balance); INSERT INTO account VALUES (0)"); }
 
-  // On the one connection that a process has to a file.
+  // Shares the process's single connection to the file.
   std::shared_ptr<record::book> open(std::chrono::milliseconds retention) override {
     return std::make_unique<record_book>(database_, retention);
   }

@@ -28,7 +28,7 @@ using ::testing::Contains;
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-TEST_F(CheckOfSqlite, NamesWhatBranchesCannotUse) {
+TEST_F(CheckOfSqlite, ReportsUnsupportedTablesAndSettings) {
   make(
       "CREATE TABLE t(a); CREATE VIRTUAL TABLE words USING fts5(w); CREATE TABLE k(k PRIMARY KEY) WITHOUT "
       "ROWID");
@@ -43,7 +43,7 @@ TEST_F(CheckOfSqlite, NamesWhatBranchesCannotUse) {
   EXPECT_THAT(all, Not(Contains(HasSubstr("VOW-5150"))));
 }
 
-TEST_F(CheckOfSqlite, WarnsOfTheVersionsThatCanCorruptAFile) {
+TEST_F(CheckOfSqlite, WarnsOfVersionsWithWalBug) {
   database on(path_);
   const bool is_old = sqlite3_libversion_number() < 3'051'003;
   const auto all = said(check(on));
@@ -51,7 +51,7 @@ TEST_F(CheckOfSqlite, WarnsOfTheVersionsThatCanCorruptAFile) {
             is_old);
 }
 
-TEST_F(CheckOfSqlite, FindsATableWithoutItsGuards) {
+TEST_F(CheckOfSqlite, FindsMissingGuardTriggers) {
   make("CREATE TABLE t(a)");
   database on(path_);
   prepare(on, "INSERT INTO t VALUES (1)");

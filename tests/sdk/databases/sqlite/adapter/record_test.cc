@@ -1,5 +1,5 @@
-// Local transactions of recorded branches: beside prepared ones, which hold the database; and what their work
-// may do.
+// Tests local transactions on vow_branch: their interaction with prepared branches, and the restrictions on
+// their work.
 #include <future>
 
 #include <gmock/gmock.h>
@@ -50,7 +50,7 @@ class RecordsInSqlite : public OnSqlite {
     return plain(path_).text("SELECT group_concat(state) FROM vow_branch WHERE xid = '" + as.xid + "'");
   }
 
-  // Some tests wait so long in vain; in others, what is waited for comes to its end within it.
+  // Some tests wait for this timeout to expire; others must finish within it.
   static constexpr auto wait_max = 2'000ms;
 
   database on_{
@@ -58,9 +58,8 @@ class RecordsInSqlite : public OnSqlite {
   record_book book_{on_, 1h};
 };
 
-// --- beside prepared branches
 
-TEST_F(RecordsInSqlite, AreNoPreparedBranches) {
+TEST_F(RecordsInSqlite, AreNotListedAsPrepared) {
   const preparation first = recorded();
   const preparation second = recorded();
   attempt(first, "INSERT INTO t VALUES (2)");
@@ -74,33 +73,33 @@ TEST_F(RecordsInSqlite, AreNoPreparedBranches) {
   EXPECT_EQ(rows(), "1,2,3,4");
 }
 
-TEST_F(RecordsInSqlite, WaitForABranchThatHoldsTheDatabase) {
+TEST_F(RecordsInSqlite, WaitForPreparedBranch) {
   const preparation holder = prepare(on_, "INSERT INTO t VALUES (4)");
-  EXPECT_EQ(code_of([&] { attempt(recorded()); }), "VOW-5250") << "in vain";
+  EXPECT_EQ(code_of([&] { attempt(recorded()); }), "VOW-5250") << "must time out";
   const auto ended = std::async(std::launch::async, [&] { commit_prepared(on_, holder); });
   attempt(recorded());
   EXPECT_EQ(rows(), "1,4,2");
 }
 
-TEST_F(RecordsInSqlite, WaitForABranchThatIsAtWork) {
+TEST_F(RecordsInSqlite, WaitForActiveBranch) {
   std::optional<xa_branch> working(std::in_place, on_, new_preparation(), soon());
-  EXPECT_EQ(code_of([&] { attempt(recorded()); }), "VOW-5250") << "in vain";
+  EXPECT_EQ(code_of([&] { attempt(recorded()); }), "VOW-5250") << "must time out";
   const auto ended = std::async(std::launch::async, [&] { working.reset(); });
   attempt(recorded());
   EXPECT_EQ(rows(), "1,2");
 }
 
-TEST_F(RecordsInSqlite, WaitForAnotherProgram) {
+TEST_F(RecordsInSqlite, WaitForExternalWriter) {
   plain other(path_);
   EXPECT_EQ(other.run("BEGIN IMMEDIATE"), "");
-  EXPECT_EQ(code_of([&] { attempt(recorded()); }), "VOW-5250") << "in vain";
+  EXPECT_EQ(code_of([&] { attempt(recorded()); }), "VOW-5250") << "must time out";
   const auto ended = std::async(std::launch::async, [&] { other.run("COMMIT"); });
   attempt(recorded());
   EXPECT_EQ(rows(), "1,2");
 }
 
-// That one waits for this, and would be waited for.
-TEST_F(RecordsInSqlite, DoNotWaitForABranchOfTheSameTransaction) {
+// Waiting would deadlock.
+TEST_F(RecordsInSqlite, DoNotWaitForOwnTransaction) {
   const preparation as = new_preparation();
   const auto begun = database::clock::now();
   {
@@ -116,7 +115,7 @@ TEST_F(RecordsInSqlite, DoNotWaitForABranchOfTheSameTransaction) {
   EXPECT_EQ(rows(), "1,4,2");
 }
 
-TEST_F(RecordsInSqlite, AreNotEndedBeforeABranchOfTheSameTransaction) {
+TEST_F(RecordsInSqlite, FinishAfterOwnXaBranch) {
   const preparation as = new_preparation();
   attempt(recorded(as.xid));
   {
@@ -125,13 +124,13 @@ TEST_F(RecordsInSqlite, AreNotEndedBeforeABranchOfTheSameTransaction) {
     EXPECT_EQ(working.prepare(), ballot::prepared);
   }
   const auto confirm = [&] { end(recorded(as.xid), record::state::committed); };
-  EXPECT_EQ(code_of(confirm), "VOW-5250") << "its function could write nothing";
+  EXPECT_EQ(code_of(confirm), "VOW-5250") << "the callback could not write";
   commit_prepared(on_, as);
   confirm();
 }
 
-// Hooks prepare when the transaction is committed: their rows are no work.
-TEST_F(RecordsInSqlite, AreWrittenBesideABranchOfTheSameTransaction) {
+// Hooks prepare during commit, and write only their own rows.
+TEST_F(RecordsInSqlite, HookRowsBypassOwnXaBranch) {
   const preparation holder = prepare(on_, "INSERT INTO t VALUES (4)");
   const preparation hook = recorded(holder.xid);
   book_.transact(hook, [&](void*, record::rows& table) {
@@ -144,9 +143,8 @@ TEST_F(RecordsInSqlite, AreWrittenBesideABranchOfTheSameTransaction) {
   EXPECT_EQ(records_of(holder), "committed,committed");
 }
 
-// --- what the work may do
 
-TEST_F(RecordsInSqlite, LeaveNothingOfWorkThatIsNotPermitted) {
+TEST_F(RecordsInSqlite, RollBackRejectedWork) {
   for (const char* sql :
        {"COMMIT", "ROLLBACK", "BEGIN", "CREATE TABLE x(a)", "ATTACH ':memory:' AS x",
         "UPDATE vow_branch SET state = 'committed'", "PRAGMA synchronous = OFF", "ROLLBACK TO vow_work"}) {
@@ -158,7 +156,7 @@ TEST_F(RecordsInSqlite, LeaveNothingOfWorkThatIsNotPermitted) {
   EXPECT_EQ(rows(), "1");
 }
 
-TEST_F(RecordsInSqlite, LeaveNothingOfWorkThatSqliteHasRolledBack) {
+TEST_F(RecordsInSqlite, DetectRollbackBySqlite) {
   const preparation as = recorded();
   EXPECT_EQ(code_of([&] {
               attempt(as, [](sqlite3* on) {
@@ -172,14 +170,14 @@ TEST_F(RecordsInSqlite, LeaveNothingOfWorkThatSqliteHasRolledBack) {
   EXPECT_EQ(records_of(as), "");
 }
 
-TEST_F(RecordsInSqlite, LeaveNothingOfWorkThatBreaksForeignKeys) {
+TEST_F(RecordsInSqlite, RollBackForeignKeyViolation) {
   const preparation as = recorded();
   EXPECT_EQ(code_of([&] { attempt(as, "INSERT INTO child VALUES (7)"); }), "VOW-5253");
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM child"), "0");
   EXPECT_EQ(records_of(as), "");
 }
 
-TEST_F(RecordsInSqlite, MayHaveStatementsThatAreNotFinished) {
+TEST_F(RecordsInSqlite, TolerateOpenStatements) {
   sqlite3_stmt* reading = nullptr;
   attempt(recorded(), [&](sqlite3* on) {
     ASSERT_EQ(sqlite3_prepare_v2(on, "SELECT * FROM t", -1, &reading, nullptr), SQLITE_OK);
@@ -190,22 +188,21 @@ TEST_F(RecordsInSqlite, MayHaveStatementsThatAreNotFinished) {
   sqlite3_finalize(reading);
 }
 
-TEST_F(RecordsInSqlite, LetNobodyUseTheConnectionAfterwards) {
+TEST_F(RecordsInSqlite, RevokeConnectionAfterwards) {
   sqlite3* kept = nullptr;
   attempt(recorded(), [&](sqlite3* on) { kept = on; });
   EXPECT_EQ(sqlite3_exec(kept, "INSERT INTO t VALUES (2)", nullptr, nullptr, nullptr), SQLITE_AUTH);
   EXPECT_EQ(rows(), "1");
 }
 
-TEST_F(RecordsInSqlite, NeedNotSayWhatTheWorkThrew) {
+TEST_F(RecordsInSqlite, PropagateApplicationExceptions) {
   EXPECT_THROW(attempt(recorded(), [](sqlite3*) { throw std::logic_error("no"); }), std::logic_error);
-  EXPECT_EQ(code_of([&] { attempt(recorded(), "INSERT INTO t VALUES (1)"); }), "VOW-5266") << "as SQLite did";
+  EXPECT_EQ(code_of([&] { attempt(recorded(), "INSERT INTO t VALUES (1)"); }), "VOW-5266") << "SQLite errors are wrapped";
   EXPECT_EQ(rows(), "1");
 }
 
-// --- the table
 
-TEST_F(RecordsInSqlite, AreCleanedManyAtATime) {
+TEST_F(RecordsInSqlite, AreRemovedInBatches) {
   plain(path_).run(
       "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2500) INSERT INTO vow_branch "
       "SELECT i, '-b', i, 'tcc', 'take', 'committed', NULL, 1, 1 FROM n");

@@ -1,4 +1,4 @@
-// Work that is all of its transaction: committed as SQLite commits, with a row that tells.
+// Tests one-phase commit, whose outcome is recorded in vow_branch.
 #include <cstdlib>
 #include <thread>
 
@@ -39,45 +39,45 @@ class AloneOnSqlite : public OnSqlite {
   preparation as_ = new_preparation();
 };
 
-TEST_F(AloneOnSqlite, IsCommittedWithItsRowAndHoldsNobodyUp) {
+TEST_F(AloneOnSqlite, CommitsWithRowAndReleasesDatabase) {
   database on(path_, with_foreign_keys());
   xa_branch branch(on, as_, soon());
   run(branch.connection(), "INSERT INTO t VALUES (2)");
   branch.commit_alone(as_);
   EXPECT_EQ(rows(), "1,2");
-  EXPECT_EQ(record(), "alone committed");
+  EXPECT_EQ(record(), "onephase committed");
   EXPECT_EQ(plain(path_).run("INSERT INTO t VALUES (3)"), "");
 }
 
-TEST_F(AloneOnSqlite, LeavesNoRowIfItOnlyRead) {
+TEST_F(AloneOnSqlite, ReadOnlyLeavesNoRow) {
   work_alone("SELECT * FROM t");
   EXPECT_EQ(record(), "");
 }
 
-TEST_F(AloneOnSqlite, LeavesNothingIfReferencesLeadNowhere) {
+TEST_F(AloneOnSqlite, ForeignKeyViolationLeavesNothing) {
   EXPECT_EQ(code_of([&] { work_alone("INSERT INTO child VALUES (7)"); }), "VOW-5253");
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM child"), "0");
   EXPECT_EQ(record(), "");
 }
 
-TEST_F(AloneOnSqlite, IsNotCommittedAfterItsDeadline) {
+TEST_F(AloneOnSqlite, RejectsCommitAfterDeadline) {
   database on(path_);
   as_ = new_preparation({}, 2);
   xa_branch branch(on, as_, soon());
   run(branch.connection(), "INSERT INTO t VALUES (2)");
-  std::this_thread::sleep_for(2'050ms);  // SQLite's clock is the machine's
+  std::this_thread::sleep_for(2'050ms);  // SQLite uses the system clock
   EXPECT_EQ(code_of([&] { branch.commit_alone(as_); }), "VOW-5268");
   EXPECT_EQ(rows(), "1");
   EXPECT_EQ(record(), "");
 }
 
-TEST_F(AloneOnSqlite, DoesItsWorkOnce) {
+TEST_F(AloneOnSqlite, RejectsDuplicateWork) {
   work_alone();
   EXPECT_EQ(code_of([&] { work_alone("INSERT INTO t VALUES (3)"); }), "VOW-5256");
   EXPECT_EQ(rows(), "1,2");
 }
 
-TEST_F(AloneOnSqlite, CleansRowsOfOthersAway) {
+TEST_F(AloneOnSqlite, RemovesExpiredRows) {
   work_alone();
   EXPECT_EQ(plain(path_).run("UPDATE vow_branch SET created_at = 0, deadline = 0"), "");
   const std::string first = as_.xid;
@@ -86,7 +86,7 @@ TEST_F(AloneOnSqlite, CleansRowsOfOthersAway) {
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch WHERE xid = '" + first + "'"), "0");
 }
 
-TEST_F(AloneOnSqlite, SaysAfterAnyCrashWhetherItIsCommitted) {
+TEST_F(AloneOnSqlite, OutcomeIsKnownAfterAnyCrash) {
   int committed = 0;
   int crashes = 0;
   for (int nth = 1; nth < 100; ++nth) {

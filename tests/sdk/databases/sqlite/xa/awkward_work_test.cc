@@ -1,5 +1,5 @@
-// Work that a naive record of changes would get wrong: done directly and by prepare and commit, it leaves the
-// same database, to the bit.
+// Tests edge cases of change capture: prepare and commit must produce exactly the same data as running the
+// work directly.
 #include <filesystem>
 
 #include <gmock/gmock.h>
@@ -20,7 +20,7 @@ void PrintTo(const Work& of, std::ostream* to) { *to << of.name; }
 
 class AwkwardWorkOnSqlite : public OnSqlite, public ::testing::WithParamInterface<Work> {};
 
-TEST_P(AwkwardWorkOnSqlite, CommitsAsIfItHadRunDirectly) {
+TEST_P(AwkwardWorkOnSqlite, CommitMatchesDirectExecution) {
   make(GetParam().schema);
   const std::string before = content(path_);
   const std::string twin = directory_.path() + "/twin.db";
@@ -37,7 +37,7 @@ TEST_P(AwkwardWorkOnSqlite, CommitsAsIfItHadRunDirectly) {
   EXPECT_TRUE(list_prepared(on).empty());
 }
 
-TEST_P(AwkwardWorkOnSqlite, LeavesNothingWhenRolledBack) {
+TEST_P(AwkwardWorkOnSqlite, RollbackLeavesNothing) {
   make(GetParam().schema);
   const std::string before = content(path_);
   database on(path_, with_foreign_keys());
@@ -104,7 +104,7 @@ INSTANTIATE_TEST_SUITE_P(
              "CREATE TABLE t(id INTEGER PRIMARY KEY, u UNIQUE, a); INSERT INTO t VALUES "
              "(1,'a',1),(2,'b',2),(3,'c',3)",
              "INSERT OR REPLACE INTO t VALUES (1,'b','both')"},
-        Work{"ReplaceAsTheTableSays",
+        Work{"OnConflictReplace",
              "CREATE TABLE t(id INTEGER PRIMARY KEY, u UNIQUE ON CONFLICT REPLACE); INSERT INTO t VALUES "
              "(1,'a'),(2,'b')",
              "UPDATE t SET u='b' WHERE id=1; INSERT INTO t VALUES (5,'c')"},
@@ -136,7 +136,7 @@ INSTANTIATE_TEST_SUITE_P(
              "CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY "
              "DEFERRED)",
              "INSERT INTO c VALUES (5); INSERT INTO p VALUES (5)"},
-        Work{"ForeignKeysInACircle",
+        Work{"CyclicForeignKeys",
              "CREATE TABLE a(id INTEGER PRIMARY KEY, b REFERENCES b DEFERRABLE INITIALLY DEFERRED);"
              "CREATE TABLE b(id INTEGER PRIMARY KEY, a REFERENCES a DEFERRABLE INITIALLY DEFERRED)",
              "INSERT INTO a VALUES (1,2); INSERT INTO b VALUES (2,1)"},

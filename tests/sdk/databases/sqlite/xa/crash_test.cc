@@ -1,4 +1,4 @@
-// A process may be killed at any point: what it leaves is no branch, or a prepared one that any process ends.
+// Tests that a crash at any point leaves either no branch or a prepared one that another process can finish.
 #include <csignal>
 #include <filesystem>
 #include <functional>
@@ -37,7 +37,7 @@ class CrashOnSqlite : public OnSqlite {
     after_ = content(twin);
   }
 
-  // True if `task` came to its end in a process of its own.
+  // Runs `task` in a child process. Returns true if it completed without being killed.
   static bool child_ends(const std::function<void()>& task) {
     const pid_t child = ::fork();
     if (child == 0) {
@@ -54,7 +54,7 @@ class CrashOnSqlite : public OnSqlite {
     EXPECT_FALSE(WIFEXITED(status) && WEXITSTATUS(status) != 0) << "the child failed";
     return WIFEXITED(status);
   }
-  // Kills itself as it is about to run that instruction of SQLite's machine.
+  // Kills the process just before the nth VDBE instruction.
   static void die_at_instruction(sqlite3* on, int nth) {
     static int left;
     left = nth;
@@ -71,7 +71,7 @@ class CrashOnSqlite : public OnSqlite {
   std::string after_;
 };
 
-TEST_F(CrashOnSqlite, APreparedBranchSurvivesItsProcess) {
+TEST_F(CrashOnSqlite, PreparedBranchSurvivesProcess) {
   const preparation as = new_preparation();
   ASSERT_FALSE(child_ends([&] {
     database on(path_);
@@ -87,7 +87,7 @@ TEST_F(CrashOnSqlite, APreparedBranchSurvivesItsProcess) {
   EXPECT_EQ(content(path_), after_);
 }
 
-TEST_F(CrashOnSqlite, AWorkingBranchLeavesNoTrace) {
+TEST_F(CrashOnSqlite, ActiveBranchLeavesNoTrace) {
   ASSERT_FALSE(child_ends([&] {
     database on(path_);
     xa_branch branch(on, new_preparation(), soon());
@@ -100,7 +100,7 @@ TEST_F(CrashOnSqlite, AWorkingBranchLeavesNoTrace) {
   EXPECT_EQ(plain(path_).run("DELETE FROM k"), "");
 }
 
-TEST_F(CrashOnSqlite, KilledAnywhereInPrepareItIsPreparedOrNot) {
+TEST_F(CrashOnSqlite, PrepareIsAtomicAtEveryInstruction) {
   save();
   int prepared = 0;
   int kills = 0;
@@ -128,7 +128,7 @@ TEST_F(CrashOnSqlite, KilledAnywhereInPrepareItIsPreparedOrNot) {
   EXPECT_GT(prepared, 0);
 }
 
-TEST_F(CrashOnSqlite, KilledAnywhereInCommitItIsCommittedByTheNextOne) {
+TEST_F(CrashOnSqlite, CommitRecoversAtEveryInstruction) {
   preparation as;
   {
     database on(path_);
@@ -150,8 +150,8 @@ TEST_F(CrashOnSqlite, KilledAnywhereInCommitItIsCommittedByTheNextOne) {
   EXPECT_GT(kills, 20);
 }
 
-// Instructions do not see into a COMMIT, which writes and syncs in one of them.
-TEST_F(CrashOnSqlite, KilledAtAnyWriteOrSyncItIsCommittedByTheNextOne) {
+// COMMIT writes and syncs within a single instruction, so crash at the VFS level too.
+TEST_F(CrashOnSqlite, CommitRecoversAtEveryWrite) {
   preparation as;
   {
     database on(path_);
@@ -174,7 +174,7 @@ TEST_F(CrashOnSqlite, KilledAtAnyWriteOrSyncItIsCommittedByTheNextOne) {
   EXPECT_GT(kills, 5);
 }
 
-TEST_F(CrashOnSqlite, KilledAtAnyWriteOrSyncOfPrepareItIsPreparedOrNot) {
+TEST_F(CrashOnSqlite, PrepareIsAtomicAtEveryWrite) {
   save();
   int kills = 0;
   for (int nth = 1, ended = 0; ended == 0; ++nth) {
@@ -198,7 +198,7 @@ TEST_F(CrashOnSqlite, KilledAtAnyWriteOrSyncOfPrepareItIsPreparedOrNot) {
   EXPECT_GT(kills, 5);
 }
 
-// --- actions: what they have done and what is on record of it is one
+// An action's work and its row in vow_branch must be atomic.
 
 class CrashInActionOnSqlite : public CrashOnSqlite {
  protected:
@@ -206,7 +206,7 @@ class CrashInActionOnSqlite : public CrashOnSqlite {
     EXPECT_EQ(plain(path_).run("CREATE TABLE done(what)"), "");
     save();
   }
-  // An action of which each step notes itself, in a process that dies at its nth write or sync.
+  // A process with an action whose callbacks each insert a row.
   struct Process {
     Process(const std::string& path, const char* vfs)
         : on(path, {.vfs = vfs}), book(on, std::chrono::hours(1)) {
@@ -228,14 +228,15 @@ class CrashInActionOnSqlite : public CrashOnSqlite {
     sdk::Actions actions{&book};
     std::shared_ptr<const sdk::known_action> action;
   };
-  // The record, and the steps that were done.
+  // Returns the branch's state and the callbacks that took effect.
   std::string found() {
     return plain(path_).text(
         "SELECT coalesce((SELECT state FROM vow_branch), 'none') || ': ' || coalesce((SELECT "
         "group_concat(what, ' ') FROM done), 'nothing')");
   }
   using Step = std::function<void(Process& in)>;
-  // All that is found after deaths at each write of `step`, and what another process makes of it by `after`.
+  // Crashes `step` at each write, then runs `after` in a new process. Returns the states observed before and
+  // after that.
   std::set<std::string> found_after_deaths(const Step& before, const Step& step, const Step& after) {
     std::set<std::string> all;
     int kills = 0;
@@ -266,19 +267,19 @@ class CrashInActionOnSqlite : public CrashOnSqlite {
   const Step cancel_ = [&](Process& in) { in.actions.rollback(as_); };
 };
 
-TEST_F(CrashInActionOnSqlite, AnAttemptIsDoneWithItsRecordOrNotAtAll) {
+TEST_F(CrashInActionOnSqlite, TryIsAtomicWithItsRow) {
   EXPECT_THAT(found_after_deaths(nullptr, attempt_, cancel_),
               UnorderedElementsAre("none: nothing -> cancelled: nothing",
                                    "prepared: attempted -> cancelled: attempted cancelled"));
 }
 
-TEST_F(CrashInActionOnSqlite, ItIsConfirmedOnceByTheNextOne) {
+TEST_F(CrashInActionOnSqlite, ConfirmRunsOnce) {
   EXPECT_THAT(found_after_deaths(attempt_, confirm_, confirm_),
               UnorderedElementsAre("prepared: attempted -> committed: attempted confirmed",
                                    "committed: attempted confirmed -> committed: attempted confirmed"));
 }
 
-TEST_F(CrashInActionOnSqlite, ItIsCancelledOnceByTheNextOne) {
+TEST_F(CrashInActionOnSqlite, CancelRunsOnce) {
   EXPECT_THAT(found_after_deaths(attempt_, cancel_, cancel_),
               UnorderedElementsAre("prepared: attempted -> cancelled: attempted cancelled",
                                    "cancelled: attempted cancelled -> cancelled: attempted cancelled"));

@@ -1,4 +1,4 @@
-// What others meet while a branch works and while it is prepared.
+// Tests how an active or prepared branch affects other users of the database.
 #include <array>
 #include <cstdio>
 #include <memory>
@@ -15,7 +15,7 @@ namespace {
 using std::chrono::milliseconds;
 using ::testing::HasSubstr;
 
-// What a plain sqlite3 shell, another process, says.
+// Runs SQL in the sqlite3 shell and returns its output.
 std::string shell(const std::string& path, const std::string& sql) {
   const std::string command = "sqlite3 '" + path + "' \"" + sql + "\" 2>&1";
   const std::unique_ptr<FILE, int (*)(FILE*)> from(::popen(command.c_str(), "r"), ::pclose);
@@ -36,7 +36,7 @@ class HoldOnSqlite : public OnSqlite {
   database on_{path_, {.on_open = with_foreign_keys().on_open, .wait_max = milliseconds(100)}};
 };
 
-TEST_F(HoldOnSqlite, EveryWriterIsRefusedAndToldWhereTheHoldersNameIs) {
+TEST_F(HoldOnSqlite, GuardsRejectAllWrites) {
   const preparation as = prepare(on_, "UPDATE t SET a=10 WHERE id=1");
   plain writer(path_);
   for (const char* write :
@@ -45,20 +45,20 @@ TEST_F(HoldOnSqlite, EveryWriterIsRefusedAndToldWhereTheHoldersNameIs) {
         "INSERT INTO t VALUES (1,5) ON CONFLICT DO NOTHING", "DELETE FROM k"}) {
     EXPECT_THAT(writer.run(write), HasSubstr("VOW-5250")) << write;
   }
-  EXPECT_EQ(writer.text("SELECT xid FROM vow_branch WHERE state = 'prepared'"), as.xid) << "as they are told";
+  EXPECT_EQ(writer.text("SELECT xid FROM vow_branch WHERE state = 'prepared'"), as.xid);
   rollback_prepared(on_, as);
   EXPECT_EQ(writer.run("INSERT INTO other VALUES (5)"), "");
 }
 
-TEST_F(HoldOnSqlite, APlainShellIsRefusedWhileItLastsAndServedAfterwards) {
+TEST_F(HoldOnSqlite, ShellIsRejectedWhilePrepared) {
   const preparation as = prepare(on_, "UPDATE t SET a=10 WHERE id=1");
-  EXPECT_THAT(shell(path_, "INSERT INTO other VALUES (7)"), HasSubstr("held by a branch that is prepared"));
+  EXPECT_THAT(shell(path_, "INSERT INTO other VALUES (7)"), HasSubstr("held by a prepared branch"));
   EXPECT_EQ(shell(path_, "SELECT a FROM t WHERE id=1"), "1\n");
   commit_prepared(on_, as);
   EXPECT_EQ(shell(path_, "INSERT INTO other VALUES (7); SELECT a FROM t WHERE id=1"), "10\n");
 }
 
-TEST_F(HoldOnSqlite, TablesThatAreMadeBetweenBranchesAreGuardedToo) {
+TEST_F(HoldOnSqlite, GuardsNewTables) {
   commit_prepared(on_, prepare(on_, "UPDATE t SET a=10 WHERE id=1"));
   make("ALTER TABLE other RENAME TO more; CREATE TABLE other(a); DROP TABLE k; CREATE TABLE k(k)");
   const preparation as = prepare(on_, "UPDATE t SET a=11 WHERE id=1");
@@ -72,19 +72,19 @@ TEST_F(HoldOnSqlite, TablesThatAreMadeBetweenBranchesAreGuardedToo) {
   EXPECT_EQ(writer.run("INSERT INTO more DEFAULT VALUES; INSERT INTO k DEFAULT VALUES"), "");
 }
 
-TEST_F(HoldOnSqlite, TheSchemaStaysAsItIsFromOneBranchToTheNext) {
+TEST_F(HoldOnSqlite, SchemaIsStableAcrossBranches) {
   commit_prepared(on_, prepare(on_, "UPDATE t SET a=10 WHERE id=1"));
   const std::string before = plain(path_).text("PRAGMA schema_version");
   commit_prepared(on_, prepare(on_, "UPDATE t SET a=11 WHERE id=1"));
   rollback_prepared(on_, prepare(on_, "UPDATE t SET a=12 WHERE id=1"));
-  EXPECT_EQ(plain(path_).text("PRAGMA schema_version"), before) << "others need not read it again";
+  EXPECT_EQ(plain(path_).text("PRAGMA schema_version"), before) << "other connections would have to reload the schema";
 }
 
-TEST_F(HoldOnSqlite, AnotherBranchWaitsForABoundedTime) {
+TEST_F(HoldOnSqlite, SecondBranchTimesOut) {
   const preparation as = prepare(on_, "UPDATE t SET a=10");
   try {
     const xa_branch second(on_, new_preparation(), soon());
-    FAIL() << "it works beside the holder";
+    FAIL() << "the second branch began while the database was held";
   } catch (const vow::error& why) {
     EXPECT_EQ(why.code(), "VOW-5250");
     EXPECT_TRUE(why.retryable());
@@ -94,7 +94,7 @@ TEST_F(HoldOnSqlite, AnotherBranchWaitsForABoundedTime) {
   commit_prepared(on_, prepare(on_, "UPDATE t SET a=11"));
 }
 
-TEST_F(HoldOnSqlite, AnotherBranchGoesOnOnceTheHolderHasEnded) {
+TEST_F(HoldOnSqlite, SecondBranchProceedsAfterCommit) {
   database patient(directory_.path() + "/second.db", {.wait_max = milliseconds(10'000)});
   plain(patient.path()).run("CREATE TABLE t(a)");
   const preparation as = prepare(patient, "INSERT INTO t VALUES (1)");
@@ -104,7 +104,7 @@ TEST_F(HoldOnSqlite, AnotherBranchGoesOnOnceTheHolderHasEnded) {
   EXPECT_EQ(plain(patient.path()).text("SELECT sum(a) FROM t"), "3");
 }
 
-TEST_F(HoldOnSqlite, ABranchAtWorkKeepsOthersOfItsProcessWaiting) {
+TEST_F(HoldOnSqlite, ActiveBranchBlocksSameProcess) {
   xa_branch first(on_, new_preparation(), soon());
   const auto begun = database::clock::now();
   EXPECT_EQ(code_of([&] { const xa_branch second(on_, new_preparation(), in(milliseconds(20))); }),
@@ -112,7 +112,7 @@ TEST_F(HoldOnSqlite, ABranchAtWorkKeepsOthersOfItsProcessWaiting) {
   EXPECT_GE(database::clock::now() - begun, milliseconds(20));
 }
 
-TEST_F(HoldOnSqlite, NobodyIsWaitedForPastTheDeadline) {
+TEST_F(HoldOnSqlite, WaitIsCappedByDeadline) {
   database patient(directory_.path() + "/second.db", {.wait_max = std::chrono::seconds(30)});
   plain writer(patient.path());
   writer.run("CREATE TABLE t(a)");
@@ -130,10 +130,10 @@ TEST_F(HoldOnSqlite, NobodyIsWaitedForPastTheDeadline) {
   expect_soon_refused("a prepared branch");
   commit_prepared(patient, as);
   const xa_branch at_work(patient, new_preparation(), soon());
-  expect_soon_refused("a branch at work");
+  expect_soon_refused("an active branch");
 }
 
-TEST_F(HoldOnSqlite, AnotherProgramsTransactionIsWaitedForAndNamed) {
+TEST_F(HoldOnSqlite, TimesOutOnExternalWriter) {
   plain writer(path_);
   ASSERT_EQ(writer.run("BEGIN IMMEDIATE"), "");
   EXPECT_EQ(code_of([&] { const xa_branch branch(on_, new_preparation(), soon()); }), "VOW-5250");
@@ -141,13 +141,13 @@ TEST_F(HoldOnSqlite, AnotherProgramsTransactionIsWaitedForAndNamed) {
   prepare(on_, "UPDATE t SET a=10");
 }
 
-TEST_F(HoldOnSqlite, AnEndThatCannotBeDoneNowSaysNothingOfTheOutcome) {
+TEST_F(HoldOnSqlite, BlockedPhaseTwoHasUnknownOutcome) {
   const preparation as = prepare(on_, "UPDATE t SET a=10");
   plain writer(path_);
   ASSERT_EQ(writer.run("BEGIN IMMEDIATE"), "");
   try {
     commit_prepared(on_, as);
-    FAIL() << "two write at once";
+    FAIL() << "two concurrent writers";
   } catch (const vow::error& why) {
     EXPECT_EQ(why.code(), "VOW-5263");
     EXPECT_TRUE(why.retryable());
@@ -159,22 +159,22 @@ TEST_F(HoldOnSqlite, AnEndThatCannotBeDoneNowSaysNothingOfTheOutcome) {
   EXPECT_EQ(code_of([&] { rollback_prepared(on_, new_preparation()); }), "VOW-5263");
 }
 
-TEST_F(HoldOnSqlite, WhatIsPreparedCannotBeListedWhileABranchIsAtWork) {
+TEST_F(HoldOnSqlite, ListingFailsWhileBranchIsActive) {
   const xa_branch at_work(on_, new_preparation(), soon());
   try {
     (void)list_prepared(on_);
-    FAIL() << "two use one connection";
+    FAIL() << "the connection was shared";
   } catch (const vow::error& why) {
     EXPECT_EQ(why.code(), "VOW-5263");
-    EXPECT_THAT(why.what(), ::testing::HasSubstr("what is prepared could not be listed in " + path_ +
-                                                 " now: a branch of this process is at work in it"));
+    EXPECT_THAT(why.what(), ::testing::HasSubstr("cannot list prepared branches in " + path_ +
+                                                 ": a branch of this process is active in it"));
   }
 }
 
-TEST_F(HoldOnSqlite, AStatementThatOutlivesTheDatabaseWritesNothing) {
+TEST_F(HoldOnSqlite, LeakedStatementCannotWrite) {
   auto on = std::make_unique<database>(directory_.path() + "/short.db");
   plain(on->path()).run("CREATE TABLE t(a)");
-  rollback_prepared(*on, new_preparation());  // makes vow_branch: nothing is compiled again after this
+  rollback_prepared(*on, new_preparation());  // creates vow_branch, so that no later recompilation occurs
   auto branch = std::make_unique<xa_branch>(*on, new_preparation(), soon());
   const std::string path = on->path();
   statement kept(branch->connection(), "INSERT INTO t VALUES (1)");
@@ -184,7 +184,7 @@ TEST_F(HoldOnSqlite, AStatementThatOutlivesTheDatabaseWritesNothing) {
   EXPECT_EQ(plain(path).text("SELECT count(*) FROM t"), "0");
 }
 
-TEST_F(HoldOnSqlite, AWriterThatPassedTheGuardsByIsNotOverwritten) {
+TEST_F(HoldOnSqlite, DetectsWriterThatBypassedGuards) {
   const preparation as = prepare(on_, "UPDATE t SET a=10 WHERE id=1");
   plain(path_).run(
       "DROP TRIGGER vow_guard_3_UPDATE; DROP TRIGGER vow_guard_2_UPDATE; DROP TRIGGER vow_guard_1_UPDATE");
@@ -196,7 +196,7 @@ TEST_F(HoldOnSqlite, AWriterThatPassedTheGuardsByIsNotOverwritten) {
   EXPECT_EQ(plain(path_).text("SELECT a FROM t WHERE id=1"), "10");
 }
 
-TEST_F(HoldOnSqlite, AUniqueValueThatWasTakenMeanwhileStopsTheCommit) {
+TEST_F(HoldOnSqlite, UniqueConflictStopsCommit) {
   make("CREATE UNIQUE INDEX u ON t(a)");
   const preparation as = prepare(on_, "INSERT INTO t VALUES (5,50)");
   ASSERT_EQ(plain(path_).run("DROP TRIGGER vow_guard_3_INSERT; INSERT INTO t VALUES (6,50)"), "");
@@ -206,7 +206,7 @@ TEST_F(HoldOnSqlite, AUniqueValueThatWasTakenMeanwhileStopsTheCommit) {
   EXPECT_EQ(plain(path_).text("SELECT a FROM t WHERE id=5"), "50");
 }
 
-TEST_F(HoldOnSqlite, ATableThatWasAlteredMeanwhileIsNotWrittenTo) {
+TEST_F(HoldOnSqlite, AlteredTableStopsCommit) {
   const preparation as = prepare(on_, "UPDATE t SET a=10 WHERE id=1");
   ASSERT_EQ(plain(path_).run("ALTER TABLE t ADD COLUMN b DEFAULT 5"), "");
   EXPECT_EQ(code_of([&] { commit_prepared(on_, as); }), "VOW-5260");
@@ -214,7 +214,7 @@ TEST_F(HoldOnSqlite, ATableThatWasAlteredMeanwhileIsNotWrittenTo) {
   commit_prepared(on_, as);
 }
 
-TEST_F(HoldOnSqlite, AParentThatVanishedMeanwhileStopsTheCommit) {
+TEST_F(HoldOnSqlite, DeletedParentStopsCommit) {
   make("CREATE TABLE child(p REFERENCES t)");
   const preparation as = prepare(on_, "INSERT INTO child VALUES (2)");
   ASSERT_EQ(
@@ -225,8 +225,8 @@ TEST_F(HoldOnSqlite, AParentThatVanishedMeanwhileStopsTheCommit) {
   commit_prepared(on_, as);
 }
 
-// Such as are there from before the check, or from when checks were off.
-TEST_F(HoldOnSqlite, RowsThatBreakACheckAlreadyAreCommittedAllTheSame) {
+// Such rows predate the constraint, or were written with checks disabled.
+TEST_F(HoldOnSqlite, CommitsRowsWithExistingCheckViolation) {
   const std::string path = directory_.path() + "/checked.db";
   plain(path).run(
       "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b check (b > 0)); PRAGMA ignore_check_constraints = ON; "
@@ -236,7 +236,7 @@ TEST_F(HoldOnSqlite, RowsThatBreakACheckAlreadyAreCommittedAllTheSame) {
   EXPECT_EQ(plain(path).text("SELECT a || ' ' || b FROM t"), "2 -5");
 }
 
-TEST_F(HoldOnSqlite, ViolatedForeignKeysFailAtPrepareAndLeaveNothing) {
+TEST_F(HoldOnSqlite, ForeignKeyViolationFailsPrepare) {
   make("CREATE TABLE child(p REFERENCES t DEFERRABLE INITIALLY DEFERRED)");
   const std::string before = content(path_);
   xa_branch branch(on_, new_preparation(), soon());
@@ -246,7 +246,7 @@ TEST_F(HoldOnSqlite, ViolatedForeignKeysFailAtPrepareAndLeaveNothing) {
   EXPECT_EQ(plain(path_).run("INSERT INTO other VALUES (1)"), "");
 }
 
-TEST_F(HoldOnSqlite, ForeignKeysThatWereOffStayOff) {
+TEST_F(HoldOnSqlite, DisabledForeignKeysStayDisabled) {
   make("CREATE TABLE child(p REFERENCES t)");
   database off(directory_.path() + "/off.db");
   plain(off.path()).run("CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p)");
@@ -256,7 +256,7 @@ TEST_F(HoldOnSqlite, ForeignKeysThatWereOffStayOff) {
   EXPECT_EQ(code_of([&] { prepare(on_, "INSERT INTO child VALUES (5)"); }), "VOW-5252");
 }
 
-TEST_F(HoldOnSqlite, WorkThatSqliteItselfRolledBackIsNotVowed) {
+TEST_F(HoldOnSqlite, WorkRolledBackBySqliteIsNotPrepared) {
   xa_branch branch(on_, new_preparation(), soon());
   run(branch.connection(), "UPDATE t SET a=50");
   EXPECT_EQ(code_of([&] { run(branch.connection(), "INSERT OR ROLLBACK INTO t VALUES (1,1)"); }), "VOW-5252");
@@ -265,7 +265,7 @@ TEST_F(HoldOnSqlite, WorkThatSqliteItselfRolledBackIsNotVowed) {
   EXPECT_EQ(plain(path_).text("SELECT sum(a) FROM t"), "3");
 }
 
-TEST_F(HoldOnSqlite, ABranchThatIsDroppedLeavesNothing) {
+TEST_F(HoldOnSqlite, DroppedBranchLeavesNothing) {
   const std::string before = content(path_);
   {
     xa_branch dropped(on_, new_preparation(), soon());
@@ -277,7 +277,7 @@ TEST_F(HoldOnSqlite, ABranchThatIsDroppedLeavesNothing) {
   EXPECT_EQ(content(path_), before);
 }
 
-TEST_F(HoldOnSqlite, APreparedBranchOutlivesItsObject) {
+TEST_F(HoldOnSqlite, PreparedBranchOutlivesObject) {
   const preparation as = new_preparation();
   {
     xa_branch branch(on_, as, soon());
@@ -287,7 +287,7 @@ TEST_F(HoldOnSqlite, APreparedBranchOutlivesItsObject) {
   EXPECT_EQ(list_prepared(on_).size(), 1u);
 }
 
-TEST_F(HoldOnSqlite, AStatementLeftOpenDoesNotKeepABranchFromItsVote) {
+TEST_F(HoldOnSqlite, OpenStatementDoesNotBlockPrepare) {
   xa_branch branch(on_, new_preparation(), soon());
   statement left(branch.connection(), "UPDATE t SET a=a+1 RETURNING id");
   ASSERT_TRUE(left.step());

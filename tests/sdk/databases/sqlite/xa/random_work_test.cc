@@ -1,6 +1,5 @@
-// Random statements on a schema that has much of what is awkward at once: done directly and by prepare and
-// commit they leave the same database. Transactions follow each other in one pair of databases, so that each
-// begins on what the ones before have left.
+// Runs random statements on a complex schema, both directly and through prepare and commit, and compares the
+// databases. Each transaction starts from the state that the previous ones left.
 #include <filesystem>
 #include <random>
 
@@ -81,7 +80,7 @@ class Dice {
 
 class RandomWorkOnSqlite : public OnSqlite, public ::testing::WithParamInterface<unsigned> {};
 
-TEST_P(RandomWorkOnSqlite, EndsAsIfItHadRunDirectly) {
+TEST_P(RandomWorkOnSqlite, MatchesDirectExecution) {
   const std::string twin = directory_.path() + "/twin.db";
   make(schema);
   std::filesystem::copy_file(path_, twin);

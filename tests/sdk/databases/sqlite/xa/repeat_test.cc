@@ -1,4 +1,4 @@
-// Calls come twice, late, or in the wrong order: each branch works once and ends once.
+// Tests that a branch runs and finishes once despite duplicate, late or reordered calls.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -18,13 +18,13 @@ class RepeatsOnSqlite : public OnSqlite {
   database on_{path_, with_foreign_keys()};
 };
 
-TEST_F(RepeatsOnSqlite, ASecondCallFindsThePreparedBranch) {
+TEST_F(RepeatsOnSqlite, DuplicateFindsPreparedBranch) {
   const preparation as = prepare(on_, "INSERT INTO t VALUES (10)");
   preparation again = as;
   again.nonce += 1;
   try {
     const xa_branch branch(on_, again, soon());
-    FAIL() << "it works again";
+    FAIL() << "the duplicate began";
   } catch (const already_prepared& why) {
     EXPECT_EQ(why.code(), "VOW-5255");
     EXPECT_EQ(why.which(), as);
@@ -33,7 +33,7 @@ TEST_F(RepeatsOnSqlite, ASecondCallFindsThePreparedBranch) {
   EXPECT_EQ(sum(), "11");
 }
 
-TEST_F(RepeatsOnSqlite, ASecondCommitDoesNothing) {
+TEST_F(RepeatsOnSqlite, CommitIsIdempotent) {
   const preparation as = prepare(on_, "INSERT INTO t VALUES (10)");
   commit_prepared(on_, as);
   plain(path_).run("INSERT INTO t VALUES (100)");
@@ -44,7 +44,7 @@ TEST_F(RepeatsOnSqlite, ASecondCommitDoesNothing) {
   EXPECT_EQ(sum(), "111");
 }
 
-TEST_F(RepeatsOnSqlite, ASecondRollbackDoesNothing) {
+TEST_F(RepeatsOnSqlite, RollbackIsIdempotent) {
   const preparation as = prepare(on_, "INSERT INTO t VALUES (10)");
   rollback_prepared(on_, as);
   rollback_prepared(on_, as);
@@ -53,7 +53,7 @@ TEST_F(RepeatsOnSqlite, ASecondRollbackDoesNothing) {
   EXPECT_EQ(code_of([&] { commit_prepared(on_, as); }), "VOW-5259");
 }
 
-TEST_F(RepeatsOnSqlite, WorkThatComesAfterItsRollbackIsRefused) {
+TEST_F(RepeatsOnSqlite, RejectsWorkAfterRollback) {
   const preparation as = new_preparation();
   rollback_prepared(on_, as);
   EXPECT_EQ(begin(as), "VOW-5254");
@@ -61,7 +61,7 @@ TEST_F(RepeatsOnSqlite, WorkThatComesAfterItsRollbackIsRefused) {
   EXPECT_EQ(plain(path_).text("SELECT payload IS NULL FROM vow_branch"), "1");
 }
 
-TEST_F(RepeatsOnSqlite, OnlyTheNamedPreparationEnds) {
+TEST_F(RepeatsOnSqlite, FinishesOnlyNamedPreparation) {
   const preparation as = prepare(on_, "INSERT INTO t VALUES (10)");
   preparation other = as;
   other.nonce += 1;
@@ -73,20 +73,20 @@ TEST_F(RepeatsOnSqlite, OnlyTheNamedPreparationEnds) {
   EXPECT_TRUE(list_prepared(on_).empty());
 }
 
-TEST_F(RepeatsOnSqlite, ACommitOfNothingKnownIsNotTakenForDone) {
+TEST_F(RepeatsOnSqlite, CommitOfUnknownBranchFails) {
   EXPECT_EQ(code_of([&] { commit_prepared(on_, new_preparation()); }), "VOW-5258");
-  rollback_prepared(on_, new_preparation());  // makes the table
+  rollback_prepared(on_, new_preparation());  // creates the table
   EXPECT_EQ(code_of([&] { commit_prepared(on_, new_preparation()); }), "VOW-5258");
 }
 
-TEST_F(RepeatsOnSqlite, NoWorkBeginsAfterTheDeadline) {
+TEST_F(RepeatsOnSqlite, RejectsWorkAfterDeadline) {
   const preparation late = new_preparation(std::chrono::seconds(61), 60);
   EXPECT_EQ(begin(late), "VOW-5257");
-  rollback_prepared(on_, late);  // needs no mark: the deadline refuses the work
+  rollback_prepared(on_, late);  // needs no tombstone: the deadline rejects the work
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "0");
 }
 
-TEST_F(RepeatsOnSqlite, MarksGoOnceDeadlineAndRetentionArePast) {
+TEST_F(RepeatsOnSqlite, TombstonesExpire) {
   rollback_prepared(on_, prepare(on_, "INSERT INTO t VALUES (10)"));
   plain(path_).run(
       "UPDATE vow_branch SET deadline = deadline - 2*86400000, created_at = created_at - 2*86400000");
@@ -94,14 +94,14 @@ TEST_F(RepeatsOnSqlite, MarksGoOnceDeadlineAndRetentionArePast) {
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "1");
 }
 
-TEST_F(RepeatsOnSqlite, ABranchThatTouchedNothingVotesReadOnly) {
+TEST_F(RepeatsOnSqlite, UnmodifiedBranchVotesReadOnly) {
   xa_branch branch(on_, new_preparation(), soon());
   run(branch.connection(), "SELECT * FROM t; DELETE FROM t WHERE a = 77");
   EXPECT_EQ(branch.prepare(), ballot::read_only);
   EXPECT_EQ(plain(path_).run("INSERT INTO t VALUES (3)"), "");
 }
 
-TEST_F(RepeatsOnSqlite, WhatIsPreparedIsListedWithItsAge) {
+TEST_F(RepeatsOnSqlite, ListsPreparedBranchWithAge) {
   const preparation as = prepare(on_, "INSERT INTO t VALUES (10)");
   plain(path_).run("UPDATE vow_branch SET created_at = created_at - 5000");
   const auto all = list_prepared(on_);
@@ -111,7 +111,7 @@ TEST_F(RepeatsOnSqlite, WhatIsPreparedIsListedWithItsAge) {
   EXPECT_LT(all[0].age.count(), 25'000);
 }
 
-TEST_F(RepeatsOnSqlite, OneAtATimeRecovers) {
+TEST_F(RepeatsOnSqlite, RecoveryLockIsExclusive) {
   int runs = 0;
   alone(on_, [&] {
     ++runs;
