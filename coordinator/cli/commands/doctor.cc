@@ -86,7 +86,7 @@ JsonObject as_object(const Examined& one) {
     object.set("remedy", each.remedy);
     checks.add(object);
   };
-  if (!one.was_reached) add(one.found.front().code, "blocks", one.found.front());
+  if (!one.was_reached) add(one.found.front().code, "error", one.found.front());
   for (const Check& check :
        one.was_reached ? checklist(one.database->kind(), one.found) : std::vector<Check>()) {
     if (check.found.empty()) add(check.code, "ok", {severity::tells, check.code, check.about, ""});

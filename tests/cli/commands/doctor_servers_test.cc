@@ -11,7 +11,7 @@ using ::testing::Not;
 
 class DoctorOfServers : public OnServers {
  protected:
-  // "blocks", "warns", "tells" or "ok"; and what is to be done about it.
+  // "error", "warning", "info" or "ok"; and what is to be done about it.
   struct Result {
     std::string result;
     std::string remedy;
@@ -83,16 +83,16 @@ TEST_F(DoctorOfServers, PostgresRemediesHelp) {
   const auto run = [this](const std::string& sql) { in_orders(sql); };
   in_orders("drop role if exists clerk; create role clerk login");
   in_orders("revoke select on pg_catalog.pg_prepared_xacts from public");
-  mend(postgres_url("clerk"), "VOW-5115", "blocks", "grant select on pg_catalog.pg_prepared_xacts to",
+  mend(postgres_url("clerk"), "VOW-5115", "error", "grant select on pg_catalog.pg_prepared_xacts to",
        [&](const std::string& sql) { run(sql + " public"); });
   in_orders("alter role clerk set default_transaction_read_only = on");
-  mend(postgres_url("clerk"), "VOW-5120", "blocks", "set default_transaction_read_only = off",
+  mend(postgres_url("clerk"), "VOW-5120", "error", "set default_transaction_read_only = off",
        [&](const std::string& sql) { run("alter role clerk " + sql); });
   vow_says({"doctor", "--fix", "--db", postgres_url()});
-  mend(postgres_url("clerk"), "VOW-5122", "blocks", "grant select, insert, update, delete on vow_branch to",
+  mend(postgres_url("clerk"), "VOW-5122", "error", "grant select, insert, update, delete on vow_branch to",
        [&](const std::string& sql) { run(sql + " clerk"); });
   in_orders("alter role clerk set idle_in_transaction_session_timeout = 5000");
-  EXPECT_EQ(check(postgres_url("clerk"), "VOW-5123").result, "tells");
+  EXPECT_EQ(check(postgres_url("clerk"), "VOW-5123").result, "info");
   in_orders("drop owned by clerk; drop role clerk");
 }
 
@@ -102,15 +102,15 @@ TEST_F(DoctorOfServers, PostgresSettingsAreFoundAndNamed) {
     return check(postgres_url(), code);
   };
   Result found = with({.prepared_max = 0}, "VOW-5114");
-  EXPECT_EQ(found.result, "blocks");
+  EXPECT_EQ(found.result, "error");
   EXPECT_THAT(found.remedy, HasSubstr("alter system set max_prepared_transactions = 100;"));
-  EXPECT_EQ(with({.prepared_max = 99}, "VOW-5114").result, "warns");
+  EXPECT_EQ(with({.prepared_max = 99}, "VOW-5114").result, "warning");
   found = with({.prepared_max = 100, .fsync = false}, "VOW-5116");
-  EXPECT_EQ(found.result, "blocks");
+  EXPECT_EQ(found.result, "error");
   EXPECT_THAT(found.remedy, HasSubstr("alter system set fsync = on; select pg_reload_conf()"));
-  EXPECT_EQ(with({.prepared_max = 100, .full_page_writes = false}, "VOW-5117").result, "blocks");
+  EXPECT_EQ(with({.prepared_max = 100, .full_page_writes = false}, "VOW-5117").result, "error");
   found = with({.prepared_max = 100, .others = {{"max_connections", "30"}}}, "VOW-5124");
-  EXPECT_EQ(found.result, "warns");
+  EXPECT_EQ(found.result, "warning");
   EXPECT_THAT(found.remedy, HasSubstr("alter system set max_connections = 64;"));
   orders_.restart({.prepared_max = 100});
   EXPECT_EQ(check(postgres_url(), "VOW-5114").result, "ok");
@@ -119,28 +119,28 @@ TEST_F(DoctorOfServers, PostgresSettingsAreFoundAndNamed) {
 TEST_F(DoctorOfServers, MariadbRemediesHelp) {
   const auto run = [this](const std::string& sql) { in_money(sql); };
   in_money("CREATE TABLE note (k INT) ENGINE=MyISAM");
-  EXPECT_EQ(check(mysql_url(), "VOW-5136").result, "warns");
+  EXPECT_EQ(check(mysql_url(), "VOW-5136").result, "warning");
   in_money("ALTER TABLE note ENGINE = InnoDB");
   EXPECT_EQ(check(mysql_url(), "VOW-5136").result, "ok");
 
   in_money("SET GLOBAL innodb_flush_log_at_trx_commit = 2");
-  mend(mysql_url(), "VOW-5132", "blocks", "SET GLOBAL innodb_flush_log_at_trx_commit = 1", run);
+  mend(mysql_url(), "VOW-5132", "error", "SET GLOBAL innodb_flush_log_at_trx_commit = 1", run);
   in_money("SET GLOBAL read_only = 1");
-  mend(mysql_url(), "VOW-5133", "blocks", "SET GLOBAL read_only = 0", run);
+  mend(mysql_url(), "VOW-5133", "error", "SET GLOBAL read_only = 0", run);
   in_money("SET GLOBAL default_storage_engine = MyISAM");
-  mend(mysql_url(), "VOW-5135", "warns", "SET GLOBAL default_storage_engine = InnoDB", run);
+  mend(mysql_url(), "VOW-5135", "warning", "SET GLOBAL default_storage_engine = InnoDB", run);
   const std::string room = in_money("SELECT @@max_connections");
   in_money("SET GLOBAL max_connections = 20");
-  mend(mysql_url(), "VOW-5141", "warns", "SET GLOBAL max_connections = 128", run);
+  mend(mysql_url(), "VOW-5141", "warning", "SET GLOBAL max_connections = 128", run);
   in_money("SET GLOBAL max_connections = " + room);
 
   in_money("CREATE OR REPLACE USER clerk");
   in_money("GRANT SELECT, INSERT, UPDATE, DELETE ON " + money_database_ + ".account TO clerk");
-  mend(mysql_url("clerk"), "VOW-5139", "warns", "GRANT PROCESS ON *.* TO",
+  mend(mysql_url("clerk"), "VOW-5139", "warning", "GRANT PROCESS ON *.* TO",
        [&](const std::string& sql) { run(sql + " clerk"); });
   vow_says({"doctor", "--fix", "--db", mysql_url()});
   in_money("GRANT SELECT, INSERT, UPDATE ON " + money_database_ + ".vow_branch TO clerk");
-  mend(mysql_url("clerk"), "VOW-5140", "blocks", "grant select, insert, update, delete on vow_branch to",
+  mend(mysql_url("clerk"), "VOW-5140", "error", "grant select, insert, update, delete on vow_branch to",
        [&](const std::string& sql) { run(sql + " clerk"); });
 }
 

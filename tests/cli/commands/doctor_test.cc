@@ -109,7 +109,7 @@ TEST_F(DoctorOfSqlite, JsonHasEveryCheck) {
   std::map<std::string, std::string> results;
   for (const Json& each : one.list("checks")) results[each.text("code")] = each.text("result");
   EXPECT_EQ(results["VOW-5154"], "ok");
-  EXPECT_EQ(results["VOW-5163"], "tells");
+  EXPECT_EQ(results["VOW-5163"], "info");
   EXPECT_GE(results.size(), 10u);
 }
 
