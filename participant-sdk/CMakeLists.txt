@@ -1,5 +1,5 @@
-# What every process that takes part in transactions needs. It links no driver: it calls that of the program. Of SQLite it
-# reads the header alone.
+# The SDK core. It links no database driver and calls the application's instead; it needs only SQLite's
+# header.
 vow_library(sdk
   SOURCES
     branch/branch_names.cc branch/command_dispatcher.cc branch/phase_two.cc branch/resource_registry.cc branch/shared_branches.cc client/client.cc
@@ -20,10 +20,10 @@ find_path(VOW_SQLITE_HEADER sqlite3.h REQUIRED)
 mark_as_advanced(VOW_SQLITE_HEADER)
 target_include_directories(vow_sdk PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/include PRIVATE ${VOW_SQLITE_HEADER})
 
-# Libraries as users link them, and what is compiled against the user's own drivers.
+# The libraries that users link, and the modules that are compiled against their drivers.
 add_subdirectory(package)
 
-# What tests of services use: it runs a coordinator.
+# The test kit embeds a coordinator.
 if(VOW_BUILD_COORDINATOR)
   add_subdirectory(testing)
 endif()

@@ -1,4 +1,4 @@
-// The names of preparations in databases.
+// Formats and parses the names under which branches are prepared in databases.
 #include <array>
 
 #include "coordinator/common/types/branch.h"
@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view prefix = "vow.";
 constexpr std::string_view digits = "0123456789abcdefghijklmnopqrstuv";
-constexpr std::size_t nonce_digits = 8;  // of five bits each
+constexpr std::size_t nonce_digits = 8;  // 5 bits each
 
 }  // namespace
 
@@ -50,7 +50,7 @@ std::string_view name(outcome of) {
 }
 
 std::string_view name(step of) {
-  return std::array{"enlist", "prepare", "vote", "commit", "decide", "end", "acknowledge"}.at(
+  return std::array{"enlist", "prepare", "vote", "commit", "decide", "finish", "acknowledge"}.at(
       static_cast<std::size_t>(of));
 }
 

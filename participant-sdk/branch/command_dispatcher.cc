@@ -9,21 +9,21 @@
 namespace vow::sdk {
 namespace {
 
-// How many commands may wait for a thread. Those beyond it are dropped, and come again.
+// The limit on queued commands. Excess commands are dropped, and the coordinator resends them.
 constexpr std::size_t commands_max = 100'000;
-// A coordinator keeps only this much of the reason why something was not done.
+// The coordinator truncates error messages to this size.
 constexpr std::size_t error_bytes_max = 1'000;
 
 preparation preparation_of(const wire::Command& command) {
   return {command.xid, command.preparation.branch, static_cast<std::uint64_t>(command.preparation.nonce)};
 }
 
-// That of a saga's step, "hotels/book", is before the '/'.
+// Returns the command's resource. For a saga step such as "hotels/book", it is the part before the '/'.
 std::string resource_of(const wire::Command& command) {
   return command.__isset.step ? command.resource.substr(0, command.resource.find('/')) : command.resource;
 }
 
-// The same for each attempt at a saga's step.
+// Returns a key that is the same for all attempts of a saga step.
 std::string work_of(const wire::Command& command) {
   return fmt::format("{} {} {}", command.xid, command.preparation.branch, static_cast<int>(command.action));
 }
@@ -36,19 +36,17 @@ wire::Report report_on(const wire::Command& command) {
   return report;
 }
 
-// A newer coordinator may ask for an action that this program does not know. Such an action is not done, and
-// nothing else is done instead.
+// Throws for an action from a newer coordinator, so that it is not mistaken for a known one.
 void must_be_known(wire::Action::type action) {
   if (action >= wire::Action::prepare && action <= wire::Action::undo_step) return;
   throw std::runtime_error(fmt::format(
-      "this program does not know what it is asked to do (action {}): install the SDK of the coordinator's "
-      "version",
+      "unsupported command (action {}): upgrade the SDK to the coordinator's version",
       static_cast<int>(action)));
 }
 
 }  // namespace
 
-// Most commands cross with the report that they are done. Those need no thread, and no look into the database.
+// Most commands cross in flight with the report of their completion. They need no thread or database query.
 bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
   std::vector<wire::Report> done;
   std::vector<wire::Command> left;
@@ -57,7 +55,7 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
     for (wire::Command& command : commands) {
       const std::string name = preparation_of(command).name();
       const bool is_step = command.__isset.step;
-      // A step may take long, and another leader asks for it meanwhile, under another number.
+      // A new leader may resend a long-running step with a different nonce.
       if (is_step) {
         const auto [at_work, is_new] = running_steps_.try_emplace(work_of(command));
         if (!is_new) at_work->second = std::move(command);
@@ -75,13 +73,13 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
       }
     }
   }
-  for (wire::Report& again : done) link_.report(std::move(again));  // the first one may be lost
+  for (wire::Report& again : done) link_.report(std::move(again));  // The first report may be lost.
   const bool is_any_left = !left.empty();
   for (wire::Command& command : left) dispatch(std::move(command));
   return is_any_left;
 }
 
-// If the resource has just been removed, the command is refused on whatever thread is at hand.
+// If the resource has just been removed, the fallback pool rejects the command.
 void CommandDispatcher::dispatch(wire::Command command) {
   const preparation which = preparation_of(command);
   const std::string resource = resource_of(command);
@@ -137,13 +135,13 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
     report.__set_error(without_retry_advice(problem).substr(0, error_bytes_max));
     runtime_.log(
         log_level::warning,
-        fmt::format("{} {} of saga {}: {}", command.action == wire::Action::do_step ? "step" : "undoing step",
+        fmt::format("{} {} of saga {}: {}", command.action == wire::Action::do_step ? "step" : "compensation of step",
                     command.step.name, command.step.saga, without_retry_advice(problem)));
   } catch (const StepAtWorkElsewhere&) {
-    is_elsewhere = true;  // that is no error; if it fails there, the command comes again
+    is_elsewhere = true;  // Not an error. If the other attempt fails, the command is resent.
   } catch (...) {
-    if (runtime_.is_dead()) throw;  // a test has ended the client
-    report.__set_error("what it threw is no std::exception");
+    if (runtime_.is_dead()) throw;  // injected crash
+    report.__set_error("unknown exception (not a std::exception)");
   }
   std::optional<wire::Command> another;
   {
@@ -185,7 +183,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
   vote.resource = command.resource;
   vote.branch = command.preparation.branch;
   vote.nonce = static_cast<std::int64_t>(runtime_.draw_nonce());
-  vote.ballot = wire::Ballot::refused;  // with no matching enlistment: the work done here is lost
+  vote.ballot = wire::Ballot::refused;  // Without a matching enlistment, the branch's work is lost.
 
   // The coordinator repeats the command until it has the vote, which must be the same each time.
   auto held = phase_two_.claim_shared(command.xid, command.preparation.branch);
@@ -230,7 +228,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
   } else if (held) {
     phase_two_.release(*held);
   }
-  if (!answer) throw std::runtime_error("the vote was not answered: " + link_.problem());
+  if (!answer) throw std::runtime_error("no response to the vote: " + link_.problem());
 }
 
 }  // namespace vow::sdk

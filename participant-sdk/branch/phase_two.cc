@@ -69,7 +69,7 @@ bool PhaseTwo::finish(const std::string& resource, const preparation& which, Act
 void PhaseTwo::finish_by_name(const ResourceRegistry::Entry& resource, const preparation& which,
                               Action action) {
   if (action != wire::Action::commit && action != wire::Action::rollback)
-    throw std::runtime_error("no branch of this process waits to be prepared under this name");
+    throw std::runtime_error("this process has no unprepared branch with this name");
   const bool commits = action == wire::Action::commit;
   if (!which.is_recorded())
     return commits ? resource.db.commit_prepared(which) : resource.db.rollback_prepared(which);

@@ -16,7 +16,7 @@ struct HeldBranch {
   std::unique_ptr<vow::branch> work;
   std::uint64_t enlistment = 0;             // 0 unless the branch was shared
   bool busy = true;                         // guarded by the client mutex
-  std::optional<wire::Command> deferred{};  // likewise; a command that arrived while the branch was busy
+  std::optional<wire::Command> deferred{};  // same guard; a command received while busy
 };
 
 // Thread-safe.
@@ -60,7 +60,7 @@ class PhaseTwo {
   [[nodiscard]] bool defer_if_busy(const Lock&, const std::string& name, const wire::Command& command);
   // Returns whether a thread is preparing the branch or has claimed it.
   [[nodiscard]] bool is_busy(const preparation& which) const;
-  // Returns at most questions_max unclaimed branches of the resource.
+  // Returns at most max_outcome_queries unclaimed branches of the resource.
   [[nodiscard]] std::vector<preparation> unclaimed(const std::string& resource) const;
   [[nodiscard]] std::vector<std::string> names() const;
   // Removes the branches of one resource, or of all. They stay prepared in the database.

@@ -1,6 +1,6 @@
-// Branches that this process has ended lately. The coordinator sends a command for each as soon as it has
-// decided, mostly while the transaction is ending its branches by itself. Branches that are known here need
-// not be looked up in the database, where nothing is left of them.
+// A cache of the branches that this process finished recently. The coordinator sends a command for every
+// branch as soon as it decides, usually while the transaction is finishing its own branches. A cache hit
+// avoids a database query.
 #pragma once
 
 #include <cstddef>
@@ -16,10 +16,10 @@ namespace vow::sdk {
 // Not thread-safe.
 class EndedBranches {
  public:
-  // Far more than end while a command is on its way. The database still knows those that are forgotten here.
+  // Far more than can finish while a command is in flight. Evicted branches are checked in the database.
   static constexpr std::size_t kept_max = 20'000;
 
-  // Call it once the branch's end is durable.
+  // Records a branch whose commit or rollback is durable.
   void add(const std::string& name, wire::Action::type by) {
     if (!ended_.insert_or_assign(name, by).second) return;
     order_.push_back(name);
@@ -34,7 +34,7 @@ class EndedBranches {
 
  private:
   std::unordered_map<std::string, wire::Action::type> ended_;
-  std::deque<std::string> order_;  // the oldest first
+  std::deque<std::string> order_;  // oldest first
 };
 
 }  // namespace vow::sdk

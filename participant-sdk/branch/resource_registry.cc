@@ -12,8 +12,8 @@ void ResourceRegistry::add(const ResourceRef& resource, std::function<void(const
     const auto lock = runtime_.lock();
     const auto [at, is_new] = entries_.try_emplace(resource.name, resource, runtime_.options().workers);
     if (!is_new) {
-      throw bad_options(fmt::format("this client has a resource '{}' already", resource.name),
-                        "give each database a name of its own, and make one resource for it");
+      throw bad_options(fmt::format("resource '{}' is already registered with this client", resource.name),
+                        "create one resource per database, each with a unique name");
     }
     at->second.recovery = std::thread(std::move(recover), std::cref(at->second));
     pthread_setname_np(at->second.recovery.native_handle(), "vow-sdk-recover");

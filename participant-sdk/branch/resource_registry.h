@@ -29,9 +29,9 @@ class ResourceRegistry {
         : ResourceRef(of), xa_pool(workers), tcc_pool(workers), saga_pool(workers) {}
     const Instant added_at = std::chrono::steady_clock::now();
     std::uint32_t pins = 0;          // guarded by the client mutex
-    bool is_leaving = false;         // likewise
-    std::vector<std::string> steps;  // likewise; the saga steps, such as "hotels/book"
-    std::stop_source leaving;        // requested together with is_leaving
+    bool is_leaving = false;         // guarded by the client mutex
+    std::vector<std::string> steps;  // same guard; saga steps, such as "hotels/book"
+    std::stop_source leaving;        // signaled when is_removing is set
     Tasks xa_pool;
     Tasks tcc_pool;   // Recorded branches may wait for XA branches.
     Tasks saga_pool;  // Saga steps may take long.

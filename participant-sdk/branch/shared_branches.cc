@@ -75,7 +75,7 @@ void SharedBranches::rollback(const std::string& xid, const std::string& branch)
   try {
     taken.branch->work->rollback();
   } catch (const std::exception& problem) {
-    // What is not prepared is lost with its connection.
+    // Closing the connection rolls back an unprepared branch.
     runtime_.log(log_level::debug,
                  fmt::format("{} in {}: {}", xid, taken.branch->resource, without_retry_advice(problem)));
   }
@@ -92,7 +92,7 @@ void SharedBranches::run_cleanup() {
     try {
       // A branch that has not voted may be rolled back at any time, and cannot commit after its deadline.
       for (const auto& [key, deadline] : waiting()) {
-        if (clock.now() >= deadline) discard(key, "its time is up");
+        if (clock.now() >= deadline) discard(key, "the deadline has passed");
       }
       query_outcomes();
     } catch (...) {
@@ -112,7 +112,7 @@ void SharedBranches::query_outcomes() {
   const auto answers = connection->client().outcomes(questions, runtime_.options().call_timeout);
   if (!answers) return link_.doubt(connection);
   for (std::size_t i = 0; i < std::min(questions.size(), answers->size()); ++i) {
-    if ((*answers)[i].verdict == wire::Verdict::rolled_back) discard(branches[i].first, "it is rolled back");
+    if ((*answers)[i].verdict == wire::Verdict::rolled_back) discard(branches[i].first, "the transaction is rolled back");
   }
 }
 
@@ -121,9 +121,9 @@ void SharedBranches::discard(const Key& key, const char* reason) {
   try {
     rollback(xid, branch);
     runtime_.log(log_level::info,
-                 fmt::format("{} has a shared branch here, which is undone: {}", xid, reason));
+                 fmt::format("rolled back a shared branch of {}: {}", xid, reason));
   } catch (const std::exception& problem) {
-    runtime_.log(log_level::warning, fmt::format("a shared branch of {} could not be rolled back: {}", xid,
+    runtime_.log(log_level::warning, fmt::format("cannot roll back a shared branch of {}: {}", xid,
                                                  without_retry_advice(problem)));
   }
 }

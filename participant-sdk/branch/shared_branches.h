@@ -1,16 +1,15 @@
-// Branches that several calls of one transaction share: each call goes on where the one before it stopped, in
-// the same local transaction. They prepare when the commit asks them to.
+// Branches shared by several calls of one transaction. Each call continues the same local transaction, and
+// the coordinator requests the prepare at commit time.
 //
-//            the first call's work             the call is served                 told to prepare, or to end
-//   (none) ────────────────────────▶ at work ──────────────────────▶ waiting ────────────────────────▶ (none)
-//                                    ▲   │                             │ │
-//                                    │   │ its work threw              │ │ its transaction is over
-//                                    │   └──────────▶ (none)           │ └──────────▶ (none)
-//                                    └─────────────────────────────────┘ the next call
+//            first call              call served            prepare, rollback or expiry
+//    (none) ────────────▶ in use ─────────────────▶ idle ───────────────────────────────▶ (none)
+//                          │  ▲       next call       │
+//                          │  └───────────────────────┘
+//                          └──▶ (none), if the handler throws
 //
-// What holds: whoever has taken a branch is its only user. Once a branch is gone without being prepared, it
-// never comes back: a later one of the same name has another enlistment, by which the coordinator notices
-// that work is missing.
+// The thread that takes a branch has exclusive use of it. A branch that is dropped unprepared never returns:
+// a later branch with the same name has a different enlistment id, from which the coordinator detects the
+// lost work.
 #pragma once
 
 #include <map>
@@ -25,7 +24,7 @@ namespace vow::sdk {
 struct SharedBranch {
   std::string resource;
   preparation as;
-  std::uint64_t enlistment = 0;  // drawn anew each time the branch is made
+  std::uint64_t enlistment = 0;  // random; new for each instance of the branch
   Instant deadline;
   std::unique_ptr<vow::branch> work;
 };
@@ -40,16 +39,16 @@ class SharedBranches {
     Found found = Found::none;
     std::unique_ptr<SharedBranch> branch{};
   };
-  // Waits until nobody else has the branch. None: there is no such branch, and its place is kept for put() or
-  // drop().
+  // Takes the branch, waiting until it is not in use. If it does not exist, returns `none` and reserves its
+  // slot until put() or drop().
   [[nodiscard]] Taken take(const std::string& xid, const std::string& branch, Instant until,
                            bool keep_place = true);
-  // As take(), but waits for the call timeout, and keeps no place if there is no such branch.
+  // Same as take(), but waits for at most the call timeout and does not reserve a slot.
   [[nodiscard]] Taken take_existing(const std::string& xid, const std::string& branch);
   void put(std::unique_ptr<SharedBranch> branch);
-  // Gives up the place of the branch.
+  // Releases the branch's slot.
   void drop(const std::string& xid, const std::string& branch);
-  // Takes all branches of one resource that nobody has taken.
+  // Removes and returns the idle branches of a resource.
   [[nodiscard]] std::vector<std::unique_ptr<SharedBranch>> take_all(const std::string& resource);
   // Rolls back the branch if it exists. Throws if it remains in use.
   void rollback(const std::string& xid, const std::string& branch);
@@ -65,9 +64,9 @@ class SharedBranches {
 
   Runtime& runtime_;
   Link& link_;
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
-  std::map<Key, std::unique_ptr<SharedBranch>> branches_;  // null: somebody has it
+  std::map<Key, std::unique_ptr<SharedBranch>> branches_;  // null while in use
 };
 
 }  // namespace vow::sdk

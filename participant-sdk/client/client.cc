@@ -10,8 +10,6 @@
 
 namespace vow {
 
-// --- tx
-
 const std::string& tx::xid() const { return transaction_->tell_xid(); }
 std::chrono::steady_clock::time_point tx::deadline() const { return transaction_->deadline(); }
 
@@ -34,8 +32,6 @@ vow::call tx::call() {
 
 void call::answered(const vow::headers& with) { transaction_->answered(nth_, with); }
 
-// --- client
-
 client_options client_options::from_env() {
   client_options options;
   if (const char* const endpoints = std::getenv("VOW_ENDPOINTS")) {
@@ -51,7 +47,7 @@ client_options client_options::from_env() {
 client::client(client_options options)
     : core_(std::make_shared<sdk::client_core>(std::move(options), sdk::run_saga_step)) {}
 client::~client() {
-  // A forked child has none of the client's threads to wait for. So it leaves the client as it is.
+  // A forked child has no client threads to join, so it leaks the client.
   if (core_->is_of_this_process()) {
     core_->runs().finish();
     core_->tasks().finish();
@@ -64,7 +60,8 @@ vow::outcome client::wait(const std::string& xid, std::chrono::milliseconds time
   return core_->outcomes().wait(xid, core_->clock().now() + timeout, stop);
 }
 
-// The thread that drops it must not wait for databases, so a task, as its only owner, destroys it.
+// The thread that drops the last handle must not block on databases, so a background task destroys the
+// transaction.
 tx client::begin(std::string_view name, const run_options& options) {
   const auto destroy_elsewhere = [core = core_](sdk::transaction* dropped) {
     std::shared_ptr<sdk::transaction> last(dropped);
@@ -116,7 +113,7 @@ void client::commit_async(tx of, std::function<void(std::exception_ptr problem)>
 void client::run_async(std::string name, std::function<void(tx&)> body,
                        std::function<void(std::exception_ptr problem)> done, run_options options) {
   core_->check_process();
-  // A `done` may begin the next run. That must end at some time.
+  // A callback may start another run, so reject new runs during shutdown.
   if (core_->runs().has_finished()) return done(std::make_exception_ptr(sdk::stopped(name)));
   core_->runs().post(
       [this, name = std::move(name), body = std::move(body), done = std::move(done),
@@ -140,7 +137,7 @@ reply client::serve_erased(std::string_view name, const headers& request,
       std::rethrow_exception(part->undo(std::current_exception()));
     }
   };
-  // No request of a transaction can be of use for longer than that may take.
+  // A request is useless after the transaction's timeout.
   const auto until =
       std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context->xid)->timeout_s);
   auto served = core_->served_calls().once(*context, until, run);

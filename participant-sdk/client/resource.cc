@@ -24,8 +24,8 @@ class no_database final : public database {
 
  private:
   [[nodiscard]] misuse nothing_here() const {
-    return sdk::bad_options("the resource '" + name_ + "' has no database, so no transaction works in it",
-                            "make a resource of vow::postgres, vow::mysql or vow::sqlite");
+    return sdk::bad_options("cannot enlist resource '" + name_ + "': it has no database",
+                            "use a vow::postgres, vow::mysql or vow::sqlite resource");
   }
 
   const std::string name_;
@@ -39,14 +39,14 @@ resource::resource(client& of, std::string name, std::unique_ptr<database> in)
       database_(std::move(in)),
       actions_(std::make_shared<sdk::Actions>(database_->records(), name_)) {
   if (name_.empty() || name_.size() > 64) {
-    throw sdk::bad_options("a resource's name has 1 to 64 characters, not " + std::to_string(name_.size()),
-                           "choose a short one, such as \"orders-db\"");
+    throw sdk::bad_options("a resource name must have 1 to 64 characters, not " + std::to_string(name_.size()),
+                           "choose a short name, such as \"orders-db\"");
   }
   core_->add({name_, *database_, *actions_, has_actions_});
 }
 resource::resource(client& of, const std::string& name)
     : resource(of, name, std::make_unique<no_database>(name)) {}
-// The child of a fork() must not close the connections of its parent.
+// A forked child must not close its parent's connections.
 resource::~resource() {
   core_->remove(name_);
   if (!core_->is_of_this_process()) (void)new std::shared_ptr<database>(std::move(database_));
@@ -63,8 +63,8 @@ sdk::Actions& resource::actions() {
   std::call_once(first_action_, [&] {
     record::book* const book = database_->records();
     if (book == nullptr)
-      throw sdk::bad_options("the resource '" + name_ + "' keeps no records, so it has no actions",
-                             "add the action to a resource of PostgreSQL, MariaDB, MySQL or SQLite");
+      throw sdk::bad_options("resource '" + name_ + "' does not support actions",
+                             "register the action on a PostgreSQL, MariaDB, MySQL or SQLite resource");
     book->make();
     has_actions_ = true;
   });
@@ -105,14 +105,12 @@ action resource::hooks(std::string name, hook prepare, hook commit, hook rollbac
              without_handle(std::move(commit)), without_handle(std::move(rollback)));
 }
 
-// --- steps of sagas
-
 void resource::add_step(sdk::Runs runs, std::string name, raw_step work, raw_step undo) {
   if (name_.find('/') != std::string::npos || name.find('/') != std::string::npos)
-    throw sdk::bad_options("sagas call this step '" + name_ + "/" + name + "', which has more than one '/'",
-                           "choose names without it for the resource and for the step");
+    throw sdk::bad_options("saga step name '" + name_ + "/" + name + "' contains more than one '/'",
+                           "remove '/' from the resource name and the step name");
   const std::string called = name_ + '/' + name;
-  if (runs == sdk::Runs::in_database) (void)actions();  // makes the table
+  if (runs == sdk::Runs::in_database) (void)actions();  // creates the table
   (void)actions_->add({.name = std::move(name),
                        .kind = record::kind::step,
                        .runs = runs,

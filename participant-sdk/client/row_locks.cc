@@ -1,4 +1,4 @@
-// What a program asks of rows, beside the statements of its own (vow/resource.h).
+// Row locks, version checks and fencing (vow/resource.h).
 #include <algorithm>
 #include <stdexcept>
 #include <utility>
@@ -19,7 +19,7 @@ using kind = row_request::kind;
 
 bool branch::ask(const row_request& about) { throw sdk::no_rows(about.table); }
 void branch::commit_alone(const preparation& /*recorded_as*/) {
-  throw std::logic_error("this kind of branch has no commit_alone()");
+  throw std::logic_error("this branch type does not support one-phase commit");
 }
 bool record::rows::ask(const row_request& about) { throw sdk::no_rows(about.table); }
 
@@ -34,7 +34,7 @@ bool resource::ask(row_scope in, const row_request& about) {
     if (about.key.empty()) throw sdk::row_without_key(xid, about.table);
     if (step->resource != name_)
       throw sdk::row_refused(xid, sdk::row_named(about), name_,
-                             "a step works in its own resource alone, " + step->resource);
+                             "an action can only access its own resource, " + step->resource);
     if (step->of != nullptr) step->of->leave_to_steps(name_, about);
     try {
       return step->rows.ask(about);
@@ -50,7 +50,7 @@ bool resource::ask(row_scope in, const row_request& about) {
 void resource::rely_on(row_scope in, const row_request& about) {
   if (ask(in, about)) return;
   if (in.transaction_ != nullptr) in.transaction_->has_lost(name_, about);
-  // It may have been read before the step, and is read again when the transaction is run again.
+  // The version may have been read before the callback. A retry of the transaction reads it again.
   const conflict why = sdk::row_changed(in.step_->xid, sdk::row_named(about), name_, about.version.text());
   if (in.step_->step->of != nullptr) in.step_->step->of->has_failed(std::make_exception_ptr(why));
   throw why;
@@ -84,7 +84,7 @@ std::string database::make_fence_table() { return "vow_fence"; }
 void resource::fence(tx& in, const vow::lock& held) {
   if (held.is_held()) return fence(in, held.name(), held.token());
   const lock_lost why =
-      sdk::lock_is_lost(in.inside().xid(), held.name(), "its lease has ended, or it was released or revoked");
+      sdk::lock_is_lost(in.inside().xid(), held.name(), "its lease expired, or it was released or revoked");
   in.inside().has_failed(std::make_exception_ptr(why));
   throw why;
 }

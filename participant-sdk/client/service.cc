@@ -10,7 +10,7 @@ namespace vow::service {
 std::chrono::milliseconds sendings::time_left() const {
   const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(in_.deadline() -
                                                                           std::chrono::steady_clock::now());
-  if (left.count() <= 0) give_up("the transaction's deadline is past");
+  if (left.count() <= 0) give_up("the transaction's deadline has passed");
   return left;
 }
 
@@ -25,7 +25,7 @@ void sendings::give_up(const std::string& problem) const {
   throw sdk::service_silent(in_.xid(), where_, std::max(lost_, 1U), problem);
 }
 
-// The service may not know what became of its vote, but its caller will no longer ask for the commit.
+// An unknown outcome is retryable: the service's vote may count, but the caller will not request the commit.
 statement statement_of(const error& why) {
   return {.code = why.code(),
           .why = why.about().what,
@@ -35,8 +35,8 @@ statement statement_of(const error& why) {
 
 error::facts not_done(const tx& in, const std::string& where, const statement& said) {
   const std::string code = said.code.empty() ? std::string() : said.code + ": ";
-  const std::string usual = said.retryable ? "the transaction is rolled back"
-                                           : "mend the request or the service, whose log may say more";
+  const std::string usual =
+      said.retryable ? "the transaction is rolled back" : "check the request and the service's log";
   const auto refused = sdk::service_refused.retryable_if(said.retryable);
   return refused(in.xid(), where, code, said.why, said.hint.empty() ? usual : said.hint).about();
 }

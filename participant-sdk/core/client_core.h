@@ -59,8 +59,8 @@ class client_core final : public Runtime, private Probed {
   LeaseKeeper leases_{link_, clock(), options()};
   DeadlockWatch deadlocks_{*this, link_, resources_};
   std::thread shared_recovery_;
-  std::atomic<std::uint32_t> parallel_calls_{0};  // of side_by_side()
-  // If all threads are busy, the caller of side_by_side() does the work itself.
+  std::atomic<std::uint32_t> parallel_calls_{0};  // concurrent run_parallel() calls
+  // If all threads are busy, the caller of run_parallel() does the work itself.
   Tasks helpers_{64};
   Tasks runs_{64};
   Tasks tasks_{options().workers};  // Last, because its tasks use all other members.

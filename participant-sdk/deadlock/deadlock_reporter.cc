@@ -16,18 +16,18 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Uncontended transactions mostly end sooner, and cost nothing here.
+// Most uncontended transactions finish sooner and cause no queries.
 constexpr auto watch_after = 3ms;
-// Looks become rarer while nothing changes. The coordinator forgets what it has not heard for 100 ms.
+// Polling backs off while nothing changes. The coordinator expires a wait that is not reported for 100 ms.
 constexpr auto watch_pause_longest = 50ms;
-// If a database has not answered by then, its last answer counts for a while after it came.
+// If a database does not respond in time, its previous result is used while that is valid.
 constexpr auto watch_answer_within = 50ms;
 constexpr auto watch_answer_valid = 500ms;
 constexpr auto find_timeout = 200ms;
 constexpr auto watch_after_a_failure = 5'000ms;
-// The coordinator may have lost its leader, and have another one soon.
+// The cluster may be electing a new leader.
 constexpr auto watch_after_no_answer = 500ms;
-// As in thrift/client.thrift.
+// Limits from thrift/client.thrift.
 constexpr std::size_t told_waits_max = 1'000;
 constexpr std::size_t told_row_max = 200;
 
@@ -43,10 +43,10 @@ void DeadlockWatch::add(const std::shared_ptr<WatchedWork>& work) {
         thread_ = std::thread([this] { run(); });
         pthread_setname_np(thread_.native_handle(), "vow-sdk-watch");
       } catch (const std::system_error&) {
-        return;  // the next one tries again
+        return;  // The next call retries.
       }
     }
-    if (works_.size() > 1) return;  // it is awake
+    if (works_.size() > 1) return;  // The thread is already awake.
   }
   changed_.notify_all();
 }
@@ -69,11 +69,11 @@ void DeadlockWatch::run() {
     bool is_answered = false;
     try {
       waits = waiting(*works);
-      // The last call says that nobody waits any more.
+      // A final, empty report clears the previous waits.
       is_answered = (waits.empty() && before.empty()) || tell(waits);
     } catch (const std::system_error& why) {
       runtime_.log(log_level::info,
-                   fmt::format("deadlocks cannot be searched for now: {}", without_retry_advice(why)));
+                   fmt::format("deadlock detection failed: {}", without_retry_advice(why)));
       const std::lock_guard lock(mutex_);
       answers_.clear();
     }
@@ -160,7 +160,7 @@ DeadlockWatch::LastAnswer DeadlockWatch::ask(const std::string& resource, Sessio
     if (const auto pin = resources_.pin(resource)) found = pin->db.waiting(numbers, watch_after);
   } catch (const std::exception& why) {
     again = std::chrono::steady_clock::now() + watch_after_a_failure;
-    runtime_.log(log_level::info, fmt::format("{} cannot be searched for deadlocks now: {}", resource,
+    runtime_.log(log_level::info, fmt::format("cannot query {} for lock waits: {}", resource,
                                               without_retry_advice(why)));
   }
   std::erase_if(sessions,
@@ -170,7 +170,7 @@ DeadlockWatch::LastAnswer DeadlockWatch::ask(const std::string& resource, Sessio
 
 bool DeadlockWatch::tell(const Waits& all) {
   const auto connection = link_.connection(std::chrono::steady_clock::now(), {});
-  if (connection == nullptr) return true;  // the next one may be there soon
+  if (connection == nullptr) return true;  // A connection may be available soon.
   wire::Waits request;
   request.session = connection->session();
   for (const auto& [where, wait] : all) {
@@ -187,7 +187,7 @@ bool DeadlockWatch::tell(const Waits& all) {
   }
   const auto found = connection->client().find_deadlocks(request, find_timeout);
   if (!found) {
-    runtime_.log(log_level::info, fmt::format("deadlocks across databases cannot be searched for now: {}",
+    runtime_.log(log_level::info, fmt::format("cannot report lock waits for deadlock detection: {}",
                                               found.error().text()));
     return false;
   }
@@ -200,7 +200,7 @@ bool DeadlockWatch::tell(const Waits& all) {
             if (const auto pin = resources_.pin(resource)) pin->db.interrupt(which.number);
           });
         } catch (const std::exception& why) {
-          runtime_.log(log_level::info, fmt::format("{} could not be interrupted in {}: {}", work->xid(),
+          runtime_.log(log_level::info, fmt::format("cannot interrupt deadlock victim {} in {}: {}", work->xid(),
                                                     resource, without_retry_advice(why)));
         }
       });

@@ -1,12 +1,12 @@
-// Finds transactions that wait for each other in different databases, of which no database knows.
+// Detects deadlocks that span databases, which no single database can see:
 //
-//   a transaction has work in a second resource, or in a second process ──▶ it is watched
-//   it still works some milliseconds later ──▶ its databases are asked which of its sessions wait for a lock
-//   one waits ──▶ the coordinator is told, and names who must give way
-//   ──▶ its statement is interrupted; the transaction is rolled back, and run() runs it again
+//  1. A transaction is tracked once it uses a second resource or process.
+//  2. If it is still running a few milliseconds later, its databases are queried for lock waits.
+//  3. The waits are reported to the coordinator, which chooses the victims.
+//  4. A victim's statement is interrupted, and client::run() rolls back and retries.
 //
-// A transaction that has begun to commit never gives way. Nothing else relies on this: where it does not work, locks end
-// by their time limits.
+// A transaction that has begun to commit is never a victim. Detection is only an optimization: without it,
+// lock timeouts break the deadlock.
 #pragma once
 
 #include <chrono>
@@ -35,7 +35,7 @@ class DeadlockWatch {
   DeadlockWatch(const DeadlockWatch&) = delete;
   DeadlockWatch& operator=(const DeadlockWatch&) = delete;
 
-  // Until its last other owner drops it. The thread starts with the first one.
+  // Tracks a transaction until it finishes or is destroyed. The first call starts the thread.
   void add(const std::shared_ptr<WatchedWork>& work);
   void stop();
 
@@ -44,43 +44,44 @@ class DeadlockWatch {
   using Works = std::vector<std::shared_ptr<WatchedWork>>;
   struct Wait {
     std::shared_ptr<WatchedWork> work;
-    std::vector<std::string> works_in;  // while it waited
+    std::vector<std::string> works_in;  // at the time of the wait
   };
-  // By transaction and resource.
+  // Keyed by xid and resource.
   using Waits = std::map<std::pair<std::string, std::string>, Wait>;
-  // A session as it was when its database was asked. A late answer does not count for another transaction that has the
-  // session by then, nor for one that has gone on to another resource.
+  // A database session at the time of the query. The extra fields keep a late response from applying to
+  // another transaction that reuses the session, or to one that has moved on to another resource.
   struct AskedSession {
     std::int64_t number = 0;
     std::string xid;
-    std::size_t resources = 0;  // in which the transaction had work
+    std::size_t resources = 0;  // the number of enlisted resources
     auto operator<=>(const AskedSession&) const = default;
   };
   using Sessions = std::set<AskedSession>;
   struct LastAnswer {
     Sessions waiting;
     Instant valid_until;
-    Instant ask_again_at;  // never, while it is being asked
+    Instant ask_again_at;  // Instant::max() while a query is in flight
   };
 
   void run();
-  // After a pause, those that have worked for a while. Waits until there are some, if `may_wait`. None: it is to stop.
+  // Sleeps for `delay` and returns the transactions that are old enough to check. If `may_wait`, blocks until
+  // there is one. Returns nullopt on shutdown.
   [[nodiscard]] std::optional<Works> next(std::chrono::milliseconds pause, bool may_wait);
   [[nodiscard]] Waits waiting(const Works& among);
   [[nodiscard]] LastAnswer ask(const std::string& resource, Sessions sessions);
-  // False: the coordinator cannot tell.
+  // Reports the waits and interrupts the victims. Returns false if the request fails.
   [[nodiscard]] bool tell(const Waits& all);
 
   Runtime& runtime_;
   Link& link_;
   ResourceRegistry& resources_;
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   bool stopping_ = false;
   std::vector<std::weak_ptr<WatchedWork>> works_;
   std::map<std::string, LastAnswer> answers_;  // by resource
   std::thread thread_;
-  Tasks tasks_{16};  // last: they use the rest
+  Tasks tasks_{16};  // Last, because its tasks use the other members.
 };
 
 }  // namespace vow::sdk

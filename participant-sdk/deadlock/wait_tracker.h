@@ -1,4 +1,4 @@
-// Where one transaction has work, for the search for deadlocks (deadlock_reporter.h).
+// Tracks the resources and sessions of one transaction for deadlock detection (deadlock_reporter.h).
 #pragma once
 
 #include <algorithm>
@@ -15,33 +15,34 @@
 
 namespace vow::sdk {
 
-// Thread-safe. One thread works in the transaction; the watch looks, and may end that thread's wait.
+// Thread-safe. The transaction's thread updates it; the DeadlockReporter reads it and may interrupt that
+// thread.
 class WatchedWork {
  public:
   using Instant = std::chrono::steady_clock::time_point;
   struct Session {
     std::string resource;
-    std::int64_t number = 0;  // branch::session_number()
+    std::int64_t number = 0;  // branch::session_id()
   };
 
-  // `elsewhere`: resources where other processes work for it.
+  // `remote_resources` are the resources that the transaction uses in other processes.
   WatchedWork(std::string xid, std::uint64_t begun_ms, std::vector<std::string> elsewhere)
       : xid_(std::move(xid)), begun_ms_(begun_ms), works_in_(std::move(elsewhere)) {}
 
   [[nodiscard]] const std::string& xid() const { return xid_; }
-  // When the first attempt at the same work began, by the coordinator's clock.
+  // Returns the start time of the first attempt, by the coordinator's clock.
   [[nodiscard]] std::uint64_t begun_ms() const { return begun_ms_; }
   [[nodiscard]] Instant since() const { return since_; }
 
-  // --- for the transaction
+  // Called by the transaction:
 
-  // Its work in this resource begins. It may have to wait for a connection, or for the database as a whole.
+  // Records the start of an enlistment, which may block on a connection or a database-wide lock.
   void enters(const std::string& resource) {
     const std::lock_guard lock(mutex_);
     entering_ = resource;
     entering_since_ = std::chrono::steady_clock::now();
   }
-  // It has begun there.
+  // Records that the enlistment succeeded.
   void has_entered(std::int64_t session) {
     const std::lock_guard lock(mutex_);
     works_in_.push_back(entering_);
@@ -52,7 +53,7 @@ class WatchedWork {
     const std::lock_guard lock(mutex_);
     entering_.clear();
   }
-  // While this lives, the transaction asks its database for that row.
+  // A scope during which the transaction is locking or checking a row.
   class Asking {
    public:
     Asking(WatchedWork& work, const row_request& row) : work_(work) { set(&row); }
@@ -66,9 +67,10 @@ class WatchedWork {
     }
     WatchedWork& work_;
   };
-  // Ends the wait before has_entered().
+  // Returns the token that cancels a blocked enlistment.
   [[nodiscard]] std::stop_token gives_way() const { return stop_.get_token(); }
-  // From now on nobody interrupts it. Returns whom it has to give way to; empty: nobody.
+  // Disables interruption. Returns the xid of the winner if this transaction is a deadlock victim, or an
+  // empty string.
   [[nodiscard]] std::string ends() {
     const std::lock_guard interrupting(interrupting_);
     const std::lock_guard lock(mutex_);
@@ -76,7 +78,7 @@ class WatchedWork {
     return gives_way_to_;
   }
 
-  // --- for the watch
+  // Called by the DeadlockReporter:
 
   [[nodiscard]] bool is_over() const {
     const std::lock_guard lock(mutex_);
@@ -86,28 +88,28 @@ class WatchedWork {
     const std::lock_guard lock(mutex_);
     return is_over_ ? std::vector<Session>() : sessions_;
   }
-  // The resource that it has been entering for so long; empty: none.
+  // Returns the resource whose enlistment has been blocked for at least `min_wait`, or an empty string.
   [[nodiscard]] std::string entering(std::chrono::milliseconds at_least) const {
     const std::lock_guard lock(mutex_);
     const bool is_long = std::chrono::steady_clock::now() - entering_since_ >= at_least;
     return is_long && !is_over_ ? entering_ : std::string();
   }
-  // The row that it asks for now, for people; empty: none.
+  // Returns a description of the row being accessed, or an empty string.
   [[nodiscard]] std::string row() const {
     const std::lock_guard lock(mutex_);
     return row_ == nullptr ? std::string() : row_named(*row_);
   }
-  // Where it has work, here and elsewhere.
+  // Returns the resources that the transaction uses in any process.
   [[nodiscard]] std::vector<std::string> works_in() const {
     const std::lock_guard lock(mutex_);
     return works_in_;
   }
-  // It cannot commit any more. What its thread waits for in that resource ends now: `interrupt` is called unless the
-  // transaction has begun to end, and the transaction waits until it has returned.
+  // Marks the transaction as a deadlock victim and calls `interrupt` for its sessions in `resource`. Does
+  // nothing after finish(), which blocks while an interrupt is in progress.
   void give_way(const std::string& to, const std::string& resource,
                 const std::function<void(const Session& which)>& interrupt) {
     const std::unique_lock interrupting(interrupting_, std::try_to_lock);
-    if (!interrupting) return;  // it is being interrupted, or ends
+    if (!interrupting) return;  // Another interrupt or finish() is in progress.
     {
       const std::lock_guard lock(mutex_);
       if (is_over_) return;
@@ -123,8 +125,8 @@ class WatchedWork {
   const std::uint64_t begun_ms_;
   const Instant since_ = std::chrono::steady_clock::now();
   std::stop_source stop_;
-  std::mutex interrupting_;   // held while a database is told; locked before the other
-  mutable std::mutex mutex_;  // guards what follows
+  std::mutex interrupting_;   // held during an interrupt; acquired before mutex_
+  mutable std::mutex mutex_;  // guards the members below
   std::vector<std::string> works_in_;
   std::vector<Session> sessions_;
   std::string entering_;

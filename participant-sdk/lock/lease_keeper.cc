@@ -10,7 +10,7 @@
 namespace vow::sdk {
 namespace {
 
-// Four fifths of a lease are then left for finding the next leader.
+// Leaves four fifths of the TTL for finding a new leader.
 constexpr int renewals_per_lease = 5;
 constexpr std::chrono::milliseconds after_refusal{50};
 constexpr std::chrono::milliseconds look_at_clock{100};
@@ -119,7 +119,7 @@ void LeaseKeeper::open() {
 
 void LeaseKeeper::renew(std::int64_t lease) {
   std::unique_lock lock(mutex_);
-  if (lease != lease_ || !is_open()) return;  // renewing what is lost would only keep others waiting longer
+  if (lease != lease_ || !is_open()) return;  // Renewing a lost lease would only delay other waiters.
   const Instant until = clock_.now() + (until_ - clock_.since_boot());
   lock.unlock();
   std::chrono::nanoseconds sent{0};
@@ -147,7 +147,7 @@ void LeaseKeeper::watch() {
   const std::stop_token stop = finishing_.get_token();
   std::unique_lock lock(mutex_);
   while (changed_.wait(lock, stop, [&] { return lease_ != 0; }) && !stop.stop_requested()) {
-    // Nothing wakes this thread when the machine comes back from being suspended.
+    // The wait is capped, because nothing wakes this thread after a system suspend.
     const auto time = std::min<std::chrono::nanoseconds>(until_ - clock_.since_boot(), look_at_clock);
     clock_.wait(changed_, lock, stop, clock_.now() + time, [&] { return !is_open() || !to_tell_.empty(); });
     const bool has_ended = !is_open();
@@ -162,14 +162,14 @@ void LeaseKeeper::watch() {
     if (!lost.empty() && options_.log)
       options_.log(
           log_level::warning,
-          fmt::format("{} of this process's locks or requests are lost: {}", lost.size(),
-                      has_ended ? "its lease was not renewed in time" : "an operator has revoked them"));
+          fmt::format("lost {} locks or lock requests: {}", lost.size(),
+                      has_ended ? "the lease was not renewed in time" : "revoked by an operator"));
     lock.lock();
   }
 }
 
 void LeaseKeeper::time_jumped() {
-  { const std::lock_guard lock(mutex_); }  // nobody is between looking at the clock and waiting
+  { const std::lock_guard lock(mutex_); }  // Ensures that no thread is between reading the clock and waiting.
   changed_.notify_all();
 }
 

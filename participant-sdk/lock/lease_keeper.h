@@ -1,11 +1,11 @@
-// Keeps the lease under which this process holds its named locks.
+// Maintains the lease under which this process holds its named locks.
 //
-//            somebody wants a lock          its time is up, or the leader says that it has ended
-//   (none) ───────────────────────▶ open ────────────────────────────────────────────────────────▶ lost
+//            lock requested          expired locally or on the leader
+//    (none) ────────────────▶ open ──────────────────────────────────▶ lost
 //
-// A lease counts from when its last answered renewal was sent (coordinator/state/lock/leases.h). One that is lost stays lost, also
-// if an answer comes later; the next lock gets a new one. One thread renews, and may wait for the network. Another one only
-// watches the clock. Both start with the first lock.
+// The TTL counts from the time the last acknowledged renewal was sent (coordinator/state/lock/leases.h). A
+// lost lease stays lost even if a late response arrives; the next lock opens a new one. One thread renews and
+// may block on the network, while another only checks for expiry. Both start with the first lock.
 #pragma once
 
 #include <chrono>
@@ -38,23 +38,23 @@ class LeaseKeeper {
  public:
   LeaseKeeper(Link& link, const Clock& clock, const client_options& options)
       : link_(link), clock_(clock), options_(options) {}
-  // Ends the threads and closes the lease. To be called before the link ends.
+  // Joins the threads and closes the lease. Must be called before the coordinator session stops.
   void finish();
   void time_jumped();
 
-  // Numbers a request under the lease, which is opened if need be. Else it says why there was none in time.
+  // Allocates a request number under the lease, opening one if necessary. On timeout, returns the cause.
   [[nodiscard]] Result<LockRequest, std::string> begin(Instant until, const std::stop_token& stop);
-  // 0: it is lost.
+  // Returns 0 if the request is lost.
   [[nodiscard]] std::chrono::milliseconds time_left(const LockRequest& request) const;
-  // Releases the lock or withdraws the request: now, or else in the background until that is answered.
+  // Releases the lock or cancels the request. If the first attempt fails, retries in the background.
   void release(const LockRequest& request);
-  // The request was refused, or its lock belongs to a transaction now.
+  // Stops tracking a request that was rejected or whose lock a transaction now owns.
   void forget(const LockRequest& request);
-  // The leader has said so.
+  // Marks a lease as expired after the leader reported it missing.
   void has_ended(std::int64_t lease);
 
-  // A server stops reading a connection with 1,024 unanswered calls, and then no renewal would get through. So a call that
-  // waits for a lock takes one of these.
+  // Limits concurrent long polls for locks. A server stops reading from a connection with 1,024 pending
+  // calls, which would block renewals.
   std::counting_semaphore<> long_calls{768};
 
  private:
@@ -62,7 +62,7 @@ class LeaseKeeper {
   void open();
   void renew(std::int64_t lease);
   void watch();
-  // With `mutex_` held.
+  // Requires `mutex_`.
   [[nodiscard]] bool is_open() const { return lease_ != 0 && clock_.since_boot() < until_; }
   [[nodiscard]] bool try_to_release(const LockRequest& request);
 
@@ -71,15 +71,15 @@ class LeaseKeeper {
   const client_options& options_;
   std::stop_source finishing_;
 
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::condition_variable_any changed_;
-  std::int64_t lease_ = 0;             // 0: there is none
-  std::chrono::nanoseconds until_{0};  // since boot
+  std::int64_t lease_ = 0;             // 0 if there is no lease
+  std::chrono::nanoseconds until_{0};  // expiry, as time since boot
   std::int64_t last_number_ = 0;
-  std::map<std::int64_t, std::stop_source> requests_;  // of this lease, by number
-  std::vector<std::stop_source> to_tell_;              // these are lost
-  std::size_t waiting_ = 0;                            // for a lease
-  std::string problem_;                                // why none was opened; empty: the link knows
+  std::map<std::int64_t, std::stop_source> requests_;  // this lease's requests, by number
+  std::vector<std::stop_source> to_tell_;              // lost requests that have not been signaled yet
+  std::size_t waiting_ = 0;                            // threads waiting for a lease
+  std::string problem_;                                // the last error of open(); if empty, see link_
   std::thread renewer_;
   std::thread watcher_;
   Tasks releases_{8};

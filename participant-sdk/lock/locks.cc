@@ -10,18 +10,19 @@ namespace vow {
 namespace sdk {
 namespace {
 
-// The coordinator answers as soon as the lock is granted. A call ends before that to find out whether it still leads.
+// The long-poll duration. The coordinator responds as soon as the lock is granted; polling again detects a
+// leader change.
 constexpr std::chrono::milliseconds lock_call_wait{5'000};
 constexpr std::chrono::milliseconds lock_ask_again{100};
 
 std::string holder_named(const wire::LockRequestShown& holder) {
-  std::string who = holder.process.empty() ? "a process that is gone" : holder.process;
+  std::string who = holder.process.empty() ? "a disconnected process" : holder.process;
   if (!holder.owner.empty()) who = holder.owner + " in " + who;
   if (!holder.xid.empty()) who += ", for transaction " + holder.xid;
   return holder.note.empty() ? who : who + " (" + holder.note + ")";
 }
 
-// Asks until the request does not wait any more, or the time is up. Ends early if its lease is lost, or at `stop`.
+// Polls until the request leaves the queue or times out. Returns early on `stop` or if the lease is lost.
 rpc::CallResult<wire::LockAnswer> wait_in_queue(Link& link, const HeldLock& held, wire::AcquireLock& asked,
                                                 Instant until, Instant give_up, const std::stop_token& stop) {
   Runtime& runtime = held.runtime;
@@ -63,7 +64,7 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Link& link, LeaseKeeper
   constexpr std::chrono::milliseconds forever = std::chrono::years(30);
   const Instant until =
       std::min<Instant>(deadline, runtime.clock().now() + std::clamp(options.wait, {}, forever));
-  // However short the wait for others is, there is time to look for the leader among members that hang.
+  // Even with a short wait, allow enough time to find the leader among unresponsive members.
   const auto patience = runtime.options().call_timeout;
   const Instant give_up =
       std::max<Instant>(until,
@@ -89,8 +90,8 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Link& link, LeaseKeeper
     if (!answer) {
       const wire::Problem* const why = answer.error().problem();
       if (why != nullptr && why->code == wire::ProblemCode::invalid)
-        throw bad_options("a lock cannot be asked for like this: " + why->why,
-                          "correct its name or its options");
+        throw bad_options("invalid lock request: " + why->why,
+                          "correct the lock's name or options");
       if (why == nullptr || why->code != wire::ProblemCode::not_found)
         throw lock_unavailable(asked.xid, asked.name, answer.error().text());
       leases.has_ended(asked.lease);
@@ -111,13 +112,13 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Link& link, LeaseKeeper
       case wire::LockState::transaction_not_open:
         throw lock_without_transaction(asked.xid, asked.name);
       default:
-        break;  // it has ended, and the answer that said why was lost
+        break;  // The request has ended, and the response with the reason was lost.
     }
   } while (!asked.__isset.xid && runtime.clock().now() < give_up);
-  // The first request may have been granted, and a second one would wait for it.
+  // The first request may have been granted, and a second one would wait behind it.
   if (asked.__isset.xid) throw lock_without_transaction(asked.xid, asked.name);
   throw lock_unavailable(asked.xid, asked.name,
-                         "an answer or the lease was lost, and there was no time to ask again");
+                         "a response or the lease was lost, and no time remained to retry");
 }
 
 }  // namespace sdk

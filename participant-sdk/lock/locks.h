@@ -6,7 +6,7 @@
 
 namespace vow::sdk {
 
-// A request, which is released or withdrawn when this is destroyed.
+// A lock request. The destructor releases the lock or cancels the request.
 struct HeldLock {
   HeldLock(Runtime& of, LeaseKeeper& keeper, std::string lock_name, LockRequest numbered)
       : runtime(of), leases(keeper), name(std::move(lock_name)), request(std::move(numbered)) {}
@@ -14,11 +14,11 @@ struct HeldLock {
   HeldLock& operator=(const HeldLock&) = delete;
   ~HeldLock() { release(); }
 
-  // The child of a fork() leaves its parent's locks alone.
+  // A forked child does not release its parent's locks.
   void release() {
     if (!is_over.exchange(true) && runtime.is_of_this_process()) leases.release(request);
   }
-  // The coordinator needs no word about it any more.
+  // Detaches the request without notifying the coordinator.
   void forget() {
     is_over = true;
     leases.forget(request);

@@ -1,5 +1,5 @@
-# The SDK as its users link it: one library, made of the objects of the internal ones, and modules beside it.
-option(VOW_SDK_SHARED "Make the SDK's core a shared library" ${BUILD_SHARED_LIBS})
+# Packages the SDK as one library, built from the objects of the internal libraries, plus optional modules.
+option(VOW_SDK_SHARED "Build the SDK core as a shared library" ${BUILD_SHARED_LIBS})
 if(VOW_SDK_SHARED)
   set(VOW_KIND shared)
   set(other static)
@@ -15,7 +15,8 @@ if(Vow_MISSING)
   message(FATAL_ERROR "${Vow_MISSING}")
 endif()
 
-# The same objects serve both kinds. Position independent code costs nothing where its names are hidden.
+# The static and shared libraries use the same objects. With hidden visibility, position-independent code
+# costs nothing.
 set(parts vow_sdk vow_rpc_client vow_net vow_thrift_client vow_types vow_base)
 set_target_properties(${parts} PROPERTIES
   POSITION_INDEPENDENT_CODE ON
@@ -31,7 +32,7 @@ function(vow_sdk_library kind type)
     OUTPUT_NAME vow-sdk
     EXPORT_NAME sdk
     VERSION ${PROJECT_VERSION}
-    # Before 1.0 each minor version is another interface.
+    # Before 1.0, each minor version may break the ABI.
     SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
   target_include_directories(${target} INTERFACE
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/participant-sdk/include>
@@ -42,7 +43,7 @@ endfunction()
 vow_sdk_library(static STATIC)
 target_link_libraries(vow_sdk_static PRIVATE ${Vow_DEPENDENCIES})
 
-# Debian's archive of Thrift cannot be a part of a shared library.
+# Debian's static Thrift library cannot be linked into a shared library.
 find_library(VOW_LIBTHRIFT_SHARED thrift REQUIRED)
 mark_as_advanced(VOW_LIBTHRIFT_SHARED)
 vow_sdk_library(shared SHARED)
@@ -54,7 +55,7 @@ target_link_options(vow_sdk_shared PRIVATE
 set_target_properties(vow_sdk_shared PROPERTIES LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
 
 add_library(Vow::sdk ALIAS vow_sdk_${VOW_KIND})
-# The tests install the other kind too.
+# The tests install both kinds.
 if(NOT VOW_BUILD_TESTS)
   set_target_properties(vow_sdk_${other} PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()
@@ -71,7 +72,8 @@ if(VOW_INSTALL)
   vow_install_sdk(${other} sdk-${other} EXCLUDE_FROM_ALL)
 endif()
 
-# Twice: vow_sdk_NAME, for our own tests, on the internal libraries; Vow::NAME on what users link.
+# Each module has two targets: vow_sdk_NAME links the internal libraries, for Vow's tests; Vow::NAME is for
+# users.
 foreach(name ${Vow_MODULES})
   if(Vow_${name}_WITH_LIBRARY)
     continue()
@@ -86,6 +88,6 @@ foreach(name ${Vow_MODULES})
   elseif(VOW_BUILD_COORDINATOR)
     message(FATAL_ERROR "the coordinator's command line and the tests of Vow::${name} need ${Vow_${name}_DEBIAN}")
   else()
-    message(STATUS "Vow::${name} is left out: it needs ${Vow_${name}_DEBIAN}")
+    message(STATUS "Vow::${name} is skipped: it requires ${Vow_${name}_DEBIAN}")
   endif()
 endforeach()

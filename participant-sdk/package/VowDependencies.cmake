@@ -1,4 +1,5 @@
-# What the core is made with, and who links its static library links too. Vow_MISSING says what is not here.
+# Finds the core's dependencies, which users of the static library must also link. Sets Vow_MISSING on
+# failure.
 set(Vow_MISSING "")
 find_package(Threads QUIET)
 find_package(fmt QUIET)
@@ -7,7 +8,7 @@ if(PkgConfig_FOUND)
   pkg_check_modules(VOW_EVENT QUIET IMPORTED_TARGET libevent)
   pkg_check_modules(VOW_XXHASH QUIET IMPORTED_TARGET libxxhash)
 endif()
-# The archive: with it, programs run without Debian's package of Thrift, which brings Qt.
+# Link Thrift statically, because Debian's runtime package depends on Qt.
 find_library(VOW_LIBTHRIFT libthrift.a)
 mark_as_advanced(VOW_LIBTHRIFT)
 if(VOW_LIBTHRIFT AND NOT TARGET Vow::libthrift)
@@ -22,6 +23,6 @@ foreach(needed ${Vow_DEPENDENCIES})
   endif()
 endforeach()
 if(Vow_MISSING)
-  string(PREPEND Vow_MISSING "Vow's static library is linked with what is not here:")
-  string(APPEND Vow_MISSING ". Debian has it in pkg-config libfmt-dev libevent-dev libxxhash-dev libthrift-dev. ")
+  string(PREPEND Vow_MISSING "Vow's static library requires libraries that were not found:")
+  string(APPEND Vow_MISSING ". On Debian, install pkg-config libfmt-dev libevent-dev libxxhash-dev libthrift-dev. ")
 endif()

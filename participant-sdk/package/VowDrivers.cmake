@@ -1,14 +1,14 @@
-# How VowModules.cmake is read, when Vow is built and when an installed Vow is found.
+# Helpers for VowModules.cmake, used both by the build and by find_package(Vow).
 set(Vow_MODULES "")
 
-# Puts the name into Vow_MODULES, and what is said of it into Vow_NAME_DEBIAN, _PKG_CONFIG, _PACKAGE, _LINKS, _PC_LIBS
-# and _WITH_LIBRARY.
+# Appends the name to Vow_MODULES and stores the arguments in Vow_NAME_DEBIAN, _PKG_CONFIG, _PACKAGE, _LINKS,
+# _PC_LIBS and _WITH_LIBRARY.
 macro(vow_module name)
   list(APPEND Vow_MODULES ${name})
   cmake_parse_arguments(Vow_${name} "WITH_LIBRARY" "DEBIAN;PKG_CONFIG" "PACKAGE;LINKS;PC_LIBS" ${ARGN})
 endmacro()
 
-# Looks for what a module is compiled against. `links` becomes the targets to be linked; nothing, if one is missing.
+# Finds a module's dependencies. Sets `links` to their targets, or to an empty string if any is missing.
 function(vow_find_driver name links)
   set(targets ${Vow_${name}_LINKS})
   if(Vow_${name}_PKG_CONFIG)

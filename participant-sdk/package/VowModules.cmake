@@ -1,10 +1,10 @@
-# The SDK's modules beside its core: headers that are compiled against a library of the user's. Each line makes
-# Vow::NAME, a component of find_package(Vow), and vow-sdk-NAME for pkg-config.
+# The SDK's optional modules: headers that are compiled against one of the user's libraries. Each entry
+# defines the target Vow::NAME, a component of find_package(Vow), and the pkg-config package vow-sdk-NAME.
 #
 #   vow_module(NAME DEBIAN package PKG_CONFIG module)
-#   vow_module(NAME DEBIAN package PACKAGE arguments of find_package LINKS its targets PC_LIBS linker's flags)
+#   vow_module(NAME DEBIAN package PACKAGE find_package-arguments LINKS targets PC_LIBS linker-flags)
 #
-# A module WITH_LIBRARY is an archive of ours, made here, which goes with the static core alone.
+# A module marked WITH_LIBRARY has its own static library and requires the static core.
 include(${CMAKE_CURRENT_LIST_DIR}/VowDrivers.cmake)
 
 vow_module(postgres DEBIAN libpqxx-dev PKG_CONFIG libpqxx)

@@ -1,5 +1,5 @@
-# The test kit as its users link it: a coordinator, and what moves it. It reaches into the core, where the shared library
-# shows nothing, so it goes with the static one.
+# The test kit library, which embeds a coordinator. It uses internal symbols that the shared library hides, so
+# it requires the static core.
 set(kit vow_sdk_testing vow_service vow_service_types vow_delivery vow_node vow_machine vow_lock vow_saga vow_txn vow_json vow_raft vow_calls vow_thrift_api
   vow_net_server vow_storage)
 list(TRANSFORM kit REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")

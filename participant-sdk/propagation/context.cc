@@ -15,9 +15,8 @@ namespace {
 
 constexpr std::string_view version = "1";
 constexpr std::size_t path_digits = 16;
-// More than a transaction may have.
+// Exceeds the coordinator's limit per transaction.
 constexpr std::size_t branches_max = 1'000;
-// Of a resource.
 constexpr std::size_t name_max = 64;
 
 template <class Integer>
@@ -26,7 +25,7 @@ bool read(std::string_view text, Integer& into, int base) {
   return !text.empty() && problem == std::errc() && end == text.data() + text.size();
 }
 
-// What stands before the next `mark`; the rest stays in `text`. None: there is no mark.
+// Consumes and returns the text before the next `delimiter`. Returns nullopt if there is no delimiter.
 std::optional<std::string_view> take(std::string_view& text, char mark) {
   const std::size_t at = text.find(mark);
   if (at == std::string_view::npos) return std::nullopt;
@@ -37,7 +36,7 @@ std::optional<std::string_view> take(std::string_view& text, char mark) {
 
 constexpr std::string_view plain = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_:/-";
 
-// Every other byte of the name becomes a % and two hexadecimal digits.
+// Percent-encodes all bytes that are not in `unreserved`.
 std::string escaped(std::string_view name) {
   std::string text;
   for (const char c : name) {

@@ -1,12 +1,12 @@
-// The two headers in which a transaction travels (vow/call.h).
+// Encodes and parses the two headers that propagate a transaction (vow/call.h).
 //
-//   vow-context   1.<xid>.<path, 16 hexadecimal digits>.<when it was first begun, in ms since 1970>.<resources where it
-//                 has work, with commas between>. The last two are for the search for deadlocks, and may be missing
-//   vow-branches  1.<branch>.<nonce in decimal>, once for each preparation, with commas between; "1" if there
-//                 is none. Nonce 0: a branch that several calls share, and that is not prepared yet
+//    vow-context   1.<xid>.<path, 16 hex digits>.<start of the first attempt, Unix ms>.<resource>,...
+//                  The last two fields are optional and serve deadlock detection.
+//    vow-branches  1.<branch>.<decimal nonce>,... or "1" if there are no branches.
+//                  Nonce 0 denotes a shared branch that is not prepared yet.
 //
-// The first number is the version of the format. A reader refuses a version that it does not know: a context
-// that is half understood would lose work.
+// The leading number is the format version. Parsers reject unknown versions, because a partly understood
+// context could lose work.
 #pragma once
 
 #include <cstddef>
@@ -21,12 +21,12 @@
 
 namespace vow::sdk {
 
-// Where in a transaction something happens. A repeated request has the same path, and so the same names.
+// A position in a transaction's call tree. A retried request has the same path and therefore the same branch
+// names.
 //
-// The initiator is at the root. Each outgoing call gets a path of its own, made of the caller's path and the
-// call's number. A branch is named after its resource and the path where it is made. Names are short, so
-// paths are hashed. If two branches got the same name by chance, one branch would get votes with two nonces,
-// which rolls the transaction back.
+// The initiator is at the root. An outgoing call's path is a hash of the caller's path and the call's index,
+// and a branch name is a hash of the path and the resource. A collision is safe: the coordinator sees votes
+// with two nonces for one branch and rolls back.
 using Path = std::uint64_t;
 inline constexpr Path root_path = 0;
 
@@ -34,12 +34,12 @@ inline constexpr Path root_path = 0;
 inline constexpr Path shared_path = ~Path{0};
 
 [[nodiscard]] Path call_path(Path caller, std::uint32_t nth_call);
-// 10 characters.
+// Returns the 10-character name of a resource's branch at `path`.
 [[nodiscard]] std::string branch_name(Path made_at, std::string_view resource);
-// Likewise, of the nth branch there that is recorded rather than prepared (preparation::is_recorded).
+// Returns the name of a recorded branch (preparation::is_recorded), of which a path may have several.
 [[nodiscard]] std::string recorded_branch_name(Path made_at, std::string_view resource, std::uint32_t nth);
 
-// How many resources are named where a transaction has work, as in thrift/client.thrift.
+// The maximum number of resources in a context, as in thrift/client.thrift.
 inline constexpr std::size_t resources_max = 64;
 
 struct Context {
@@ -52,7 +52,7 @@ struct Context {
 
 [[nodiscard]] std::string encode(const Context& context);
 [[nodiscard]] std::optional<Context> parse_context(std::string_view text);
-// None: there is no such header, or it cannot be read.
+// Returns nullopt if the header is missing or malformed.
 [[nodiscard]] std::optional<Context> context_of(const headers& request);
 [[nodiscard]] bool is_header(std::string_view name, std::string_view wanted);
 

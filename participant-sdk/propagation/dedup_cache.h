@@ -1,13 +1,11 @@
-// Calls that this process serves or has served. A repeated request gets the result of the first one.
+// Deduplicates incoming calls, so that a retried request gets the result of the first one.
 //
-//           first request                done                       ten minutes later
-//   (none) ──────────────▶ running ──────────────▶ done ────────────────────────────▶ (none)
-//                             │ it threw
-//                             └──────▶ (none): the next request runs it anew
+//            first request             success          after 10 minutes
+//    (none) ───────────────▶ running ──────────▶ done ──────────────────▶ (none)
+//                               └──▶ (none) on an exception; the next request runs again
 //
-// A repeated request that comes while the first one runs waits for it. Calls that another process has served
-// are not found here, but by the database's own record of them. So are calls that were forgotten early
-// because too many were kept.
+// A duplicate waits while the first request is running. Calls that another process served, or that were
+// evicted early, are detected by the database instead.
 #pragma once
 
 #include <chrono>
@@ -32,10 +30,11 @@ class ServedCalls {
   };
   struct Served {
     std::string branches;
-    std::optional<std::string> body;  // none: the first one's was longer than body_max, and is not kept
+    std::optional<std::string> body;  // nullopt if it exceeded max_body and was not cached
     bool repeated = false;
   };
-  // Runs `run`, unless the same call has been served or is being served now. None: it is still being served at `until`.
+  // Calls `run` unless the call is a duplicate. Returns nullopt if the first request is still running at
+  // `until`.
   [[nodiscard]] std::optional<Served> once(const Context& call, std::chrono::steady_clock::time_point until,
                                            const std::function<Answer()>& run);
 
@@ -52,11 +51,11 @@ class ServedCalls {
   void keep(const Key& key, const Answer& answer);
   void forget_old(Instant now);
 
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   std::map<Key, Call> calls_;
-  std::deque<std::pair<Instant, Key>> done_;  // the oldest first
-  std::size_t body_bytes_ = 0;                // of all that are kept
+  std::deque<std::pair<Instant, Key>> done_;  // oldest first
+  std::size_t body_bytes_ = 0;                // total size of the cached bodies
 };
 
 }  // namespace vow::sdk

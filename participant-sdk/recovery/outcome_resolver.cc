@@ -38,7 +38,7 @@ std::optional<outcome> OutcomeResolver::local_outcome(const std::string& xid) {
     return std::nullopt;
   } catch (const std::exception& problem) {
     runtime_.log(log_level::debug,
-                 fmt::format("{} is not known yet: {}", xid, without_retry_advice(problem)));
+                 fmt::format("cannot determine the outcome of {} yet: {}", xid, without_retry_advice(problem)));
     return outcome::unknown;
   }
 }
@@ -77,8 +77,8 @@ outcome OutcomeResolver::wait(const std::string& xid, Instant until, const std::
     if (answer->verdict == wire::Verdict::committed) return outcome::committed;
     const bool is_over =
         answer->verdict == wire::Verdict::rolled_back || answer->verdict == wire::Verdict::nothing_to_commit;
-    // The coordinator also says so of a transaction that it never heard of. A database that cannot be asked
-    // now may know better.
+    // The coordinator also reports a rollback for transactions that it never saw. An unreachable database may
+    // have committed this one in one phase.
     if (is_over && !on_record) return outcome::rolled_back;
     if (!is_over && answer->verdict != wire::Verdict::open) return outcome::unknown;
     const auto delay =

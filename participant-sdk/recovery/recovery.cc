@@ -8,7 +8,7 @@
 namespace vow::sdk {
 namespace {
 
-// After this many searches, a young prepared branch that is found belongs to a process that is alive.
+// After this many scans since startup, young prepared branches are assumed to belong to live processes.
 constexpr int searches_of_the_beginning = 3;
 
 wire::Question question_about(const preparation& which, std::uint64_t now_ms) {
@@ -44,8 +44,8 @@ void Recovery::run(const Resource& resource) {
   }
 }
 
-// A new leader does not know the votes that the one before had gathered. So nobody would tell this process
-// that their transactions are over, and the held branches would keep others waiting.
+// Queries the outcomes of held branches. A new leader does not know the votes that its predecessor collected,
+// so it sends no commands for them, and the branches would keep their locks.
 void Recovery::resolve_held(const Resource& resource) {
   const std::vector<preparation> left = phase_two_.unclaimed(resource.name);
   if (left.empty()) return;
@@ -63,14 +63,14 @@ std::vector<database::found> Recovery::list_prepared(const Resource& resource, C
   try {
     if (resource.has_actions) mark_finished_sagas(resource.name, *book, connection);
     book->clean();
-  } catch (const std::exception& problem) {  // what is prepared has to be ended all the same
-    runtime_.log(log_level::warning, fmt::format("cleaning the table vow_branch of {}: {}", resource.name,
+  } catch (const std::exception& problem) {  // Recovery must proceed even if cleanup fails.
+    runtime_.log(log_level::warning, fmt::format("cannot clean up the table vow_branch in {}: {}", resource.name,
                                                  without_retry_advice(problem)));
   }
   return all;
 }
 
-// The others are noted as ended, and cleaned once no late attempt can come any more.
+// Marks the rows of finished sagas, which are deleted once no late attempt can arrive.
 void Recovery::mark_finished_sagas(const std::string& resource, record::book& in, Connection& connection) {
   std::string last;
   {
@@ -83,7 +83,7 @@ void Recovery::mark_finished_sagas(const std::string& resource, record::book& in
     const auto lock = runtime_.lock();
     saga_cursors_[resource] = asked.xids.size() < questions_max ? "" : asked.xids.back();
   }
-  // Another cell may use the same database.
+  // Another cluster may use the same database.
   std::erase_if(asked.xids, [&](const std::string& each) {
     const auto xid = txn::parse_xid(each);
     return !xid || xid->cell != connection.minter->session().cell;
@@ -109,17 +109,17 @@ Recovery::Scan Recovery::scan_exclusively(const Resource& resource) {
   try {
     resource.db.alone([&] { search = scan(resource); });
   } catch (const std::exception& problem) {
-    runtime_.log(log_level::warning, fmt::format("looking for what is left prepared in {}: {}", resource.name,
+    runtime_.log(log_level::warning, fmt::format("cannot scan {} for prepared branches: {}", resource.name,
                                                  without_retry_advice(problem)));
   }
   return search;
 }
 
-// Ends branches that are old enough.
+// Resolves the prepared branches that are old enough.
 Recovery::Scan Recovery::scan(const Resource& resource) {
   const Instant until = runtime_.clock().now() + runtime_.options().call_timeout;
   const auto connection = link_.connection(until, {});
-  if (!connection) return {};  // its problem is told already
+  if (!connection) return {};  // The connection error is already logged.
   Scan search{.found = 0};
   std::vector<preparation> left;
   for (const database::found& each : list_prepared(resource, *connection)) {
@@ -151,8 +151,8 @@ void Recovery::resolve(const Resource& resource, const std::shared_ptr<Connectio
     if (answer.verdict == wire::Verdict::forgotten) {
       runtime_.log(
           log_level::error,
-          fmt::format("{} in {} was committed or rolled back so long ago that only an operator can say "
-                      "which: see `vow explain VOW-2004`",
+          fmt::format("the outcome of {} in {} is no longer retained, so an operator must resolve it: see "
+                      "`vow explain VOW-2004`",
                       left[i].name(), resource.name));
     }
     if (!committed && answer.verdict != wire::Verdict::rolled_back) continue;
@@ -163,7 +163,7 @@ void Recovery::resolve(const Resource& resource, const std::shared_ptr<Connectio
       runtime_.log(log_level::info, fmt::format("{} was left prepared in {}: {}", left[i].name(),
                                                 resource.name, committed ? "committed" : "rolled back"));
     } catch (const std::exception& problem) {
-      runtime_.log(log_level::warning, fmt::format("{} in {} could not be ended: {}", left[i].name(),
+      runtime_.log(log_level::warning, fmt::format("cannot finish {} in {}: {}", left[i].name(),
                                                    resource.name, without_retry_advice(problem)));
     }
   }

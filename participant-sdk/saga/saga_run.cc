@@ -17,9 +17,9 @@ namespace vow::sdk {
 namespace {
 
 constexpr std::chrono::milliseconds ask_again{50};
-// How long one question may wait for an answer. It is asked again afterwards.
+// The long-poll duration of one request.
 constexpr std::chrono::milliseconds saga_wait{10'000};
-// After the deadline the saga has turned back. Until then the coordinator should have said so.
+// Extra time after the saga's deadline for the coordinator to report the abort.
 constexpr std::chrono::milliseconds patience{30'000};
 
 std::optional<Link::Retry> retry_saga_request(const rpc::CallResult<wire::SagaStands>& result) {
@@ -32,11 +32,11 @@ std::optional<Link::Retry> retry_saga_request(const rpc::CallResult<wire::SagaSt
   return Link::Retry{why->code == Code::ask_leader || why->code == Code::not_ready, why->leader, ask_again};
 }
 
-// What a saga is said to be that has ended where nobody remembers how.
+// The pseudo-state of a finished saga whose result is no longer retained.
 constexpr const char* not_known = "not known";
 
-// Sends `question(connection, timeout, done)` until the leader responds. Throws outcome_unknown at `until`, and misuse if
-// the request is rejected.
+// Calls `send_request(connection, timeout, done)` until the leader responds. Throws outcome_unknown at
+// `until`, and misuse if the request is rejected.
 wire::SagaStands ask_about_saga(client_core& core, const std::string& id, const auto& question, Instant until,
                                 const std::stop_token& stop) {
   core.check_process();
@@ -62,14 +62,14 @@ wire::SagaStands ask_about_saga(client_core& core, const std::string& id, const 
 
 class SagaRun {
  public:
-  // `id`: of a saga that has begun, with this process as its owner.
+  // `id` identifies a started saga that this process owns.
   SagaRun(client_core& core, std::string name, std::string id, const saga_options& options)
       : core_(core), name_(std::move(name)), id_(std::move(id)), options_(options) {}
 
   std::string step(const std::string& name, const saga_call& by, std::string input);
-  // The function has returned. Throws if the saga has turned back.
+  // Completes the saga after its body returned. Throws if the saga was aborted.
   void complete();
-  // The function has thrown. If no coordinator answers, one is told later, as long as this process lives.
+  // Aborts the saga. If no coordinator responds, retries in the background.
   void undo(const std::string& why);
 
   [[nodiscard]] const std::string& id() const { return id_; }
@@ -83,26 +83,25 @@ class SagaRun {
   const saga_options options_;
   const Instant deadline_ = core_.clock().now() + options_.timeout + patience;
   std::int32_t steps_ = 0;
-  std::map<std::string, int> names_;  // how often each was used
-  bool is_complete_ = false;          // with its pivot
+  std::map<std::string, int> names_;  // use count per step name
+  bool is_complete_ = false;          // set once the pivot has run
 };
 
 void SagaRun::check_goes_on(const wire::SagaStands& stands) {
-  if (stands.state == "running" || stands.state == "done") return;
-  if (stands.state == not_known) throw saga_in_doubt(id_, "it has ended, and no coordinator remembers how");
+  if (stands.state == "running" || stands.state == "completed") return;
+  if (stands.state == not_known) throw saga_in_doubt(id_, "it has finished, and its result is no longer retained");
   throw saga_turned_back(
       id_, name_, stands.reason.empty() ? "" : ": " + stands.reason,
-      stands.state == "compensating" ? "what was done is being undone; `vow saga show` says how far that is"
-      : stands.state == "forced"     ? "an operator has ended it as it was: `vow saga show` says what is left"
-                                     : "everything is undone");
+      stands.state == "compensating" ? "its steps are being compensated; `vow saga show` shows the progress"
+      : stands.state == "forced"     ? "an operator forced it to finish; `vow saga show` lists what remains"
+                                     : "all steps are compensated");
 }
 
 std::string SagaRun::step(const std::string& name, const saga_call& by, std::string input) {
   if (is_complete_)
     throw bad_options(
-        fmt::format("step '{}' was to follow the pivot of saga '{}'", name, name_),
-        "the pivot is the last step of a saga that a function runs; what has to follow it belongs in a "
-        "list (tx::then)");
+        fmt::format("step '{}' is not allowed after the pivot of saga '{}'", name, name_),
+        "the pivot must be the last step in client::saga(); use tx::then() for steps after a pivot");
   wire::AddStep asked;
   asked.saga = id_;
   asked.place = steps_;
@@ -135,7 +134,7 @@ void SagaRun::complete() {
   while (true) {
     const wire::SagaStands stands = ask_about_saga(core_, id_, question, deadline_, options_.stop);
     check_goes_on(stands);
-    if (stands.state == "done") return;
+    if (stands.state == "completed") return;
     core_.pause(ask_again, options_.stop);
   }
 }
@@ -152,7 +151,7 @@ void SagaRun::undo(const std::string& why) {
       (void)ask_about_saga(core, id, question, core.clock().now() + core.options().call_timeout, {});
       return true;
     } catch (const misuse&) {
-      return true;  // it has ended
+      return true;  // The saga has already finished.
     } catch (const error&) {
       return false;
     }
@@ -179,7 +178,7 @@ std::string client::saga(std::string_view name, const saga_options& options,
     return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_';
   };
   if (name.empty() || name.size() > 64 || !std::all_of(name.begin(), name.end(), fits))
-    throw sdk::bad_options(fmt::format("'{}' is no name for a saga", name),
+    throw sdk::bad_options(fmt::format("invalid saga name '{}'", name),
                            "choose 1 to 64 letters, digits, '-' and '_'");
   const std::string list =
       fmt::format(R"({{"name": "{}", "timeout": "{}ms"}})", name, options.timeout.count());
@@ -192,7 +191,7 @@ std::string client::saga(std::string_view name, const saga_options& options,
   try {
     run(name, begins, [&](tx& in) { id = in.inside().then(list, {}, core_->link().owner()); });
   } catch (const outcome_unknown&) {
-    undo("it was not known to have begun");
+    undo("the outcome of its start was unknown");
     throw;
   }
   sdk::SagaRun run(*core_, std::string(name), id, options);
@@ -203,13 +202,13 @@ std::string client::saga(std::string_view name, const saga_options& options,
     undo(sdk::without_retry_advice(thrown));
     throw;
   } catch (...) {
-    undo("its function has thrown");
+    undo("its body threw an exception");
     throw;
   }
   try {
     run.complete();
   } catch (const outcome_unknown&) {
-    undo("its program does not know whether it is done");  // if it is, this changes nothing
+    undo("the application could not confirm its completion");  // no-op if it completed
     throw;
   }
   return id;
@@ -229,11 +228,11 @@ saga_end client::wait_for_saga(const std::string& id, std::chrono::milliseconds 
     };
     const std::string state =
         sdk::ask_about_saga(*core_, id, question, until + core_->options().call_timeout, stop).state;
-    if (state == "done") return saga_end::done;
+    if (state == "completed") return saga_end::done;
     if (state == "compensated") return saga_end::undone;
     if (state == "forced") return saga_end::forced;
     if (state == sdk::not_known)
-      throw sdk::saga_in_doubt(id, "it has ended, and no coordinator remembers how");
+      throw sdk::saga_in_doubt(id, "it has finished, and its result is no longer retained");
     if (core_->clock().now() >= until) return state == "running" ? saga_end::running : saga_end::undoing;
   }
 }

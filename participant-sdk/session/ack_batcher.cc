@@ -1,5 +1,5 @@
-// Reports to the coordinator what has been ended here: at once, or together with others if the last reports
-// were sent just before. A report that is lost does no harm, since the command comes again.
+// Reports completed commands to the coordinator: immediately, or in a batch if a report was sent recently. A
+// lost report is harmless, because the coordinator resends the command.
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -9,9 +9,9 @@
 namespace vow::sdk {
 namespace {
 
-// In one call; the others follow in the next.
+// The limit per request.
 constexpr std::size_t reports_max = 10'000;
-// Of what sagas' steps have returned. A call has room for a mebibyte.
+// The limit on saga step outputs per request. A request may have 1 MiB.
 constexpr std::size_t outputs_bytes_max = 512u << 10;
 
 }  // namespace
@@ -23,7 +23,7 @@ void Link::report(wire::Report report) {
     reports_.push_back(std::move(report));
     if (reporting_ || !connection_) return;
     if (clock_.now() < report_again_) {
-      if (reports_.size() == 1) changed_.notify_all();  // the link's thread sends it
+      if (reports_.size() == 1) changed_.notify_all();  // The session thread sends it.
       return;
     }
     connection = connection_;

@@ -40,9 +40,8 @@ Minter::Session session_of(const wire::SessionOpened& opened) {
 
 std::string impossible(const wire::SessionOpened& opened) {
   return fmt::format(
-      "no transaction can begin with its answer (session {} of term {}, clock {} ms since 1970, transactions "
-      "of at "
-      "most {} s): its clock may be years off, or this is no coordinator of Vow's",
+      "invalid session parameters (session {} of term {}, clock {} ms since 1970, maximum timeout {} s): "
+      "the server's clock may be years off, or it is not a Vow coordinator",
       opened.session, opened.term, opened.clock_ms, opened.timeout_s_max);
 }
 
@@ -85,7 +84,7 @@ void Link::stop() {
 }
 
 void Link::time_jumped() {
-  { const std::lock_guard lock(mutex_); }  // nobody is between looking at the clock and waiting
+  { const std::lock_guard lock(mutex_); }  // Ensures that no thread is between reading the clock and waiting.
   changed_.notify_all();
 }
 
@@ -170,8 +169,6 @@ std::shared_ptr<Link::Send> Link::on_each_connection(Send send) {
   return kept;
 }
 
-// --- the thread
-
 void Link::run() {
   while (true) {
     const auto connection = find_leader();
@@ -199,7 +196,7 @@ void Link::publish(const std::shared_ptr<Connection>& connection) {
   runtime_.on_connected();
 }
 
-// Null: stopped.
+// Returns null on shutdown.
 std::shared_ptr<Connection> Link::find_leader() {
   for (std::uint32_t round = 1;; ++round) {
     std::vector<std::string> candidates;
@@ -209,11 +206,11 @@ std::shared_ptr<Connection> Link::find_leader() {
       reopen_ = false;
       if (!hint_.empty()) candidates.push_back(std::exchange(hint_, {}));
     }
-    // A member that hangs costs a timeout, which a lease cannot always afford. So it is asked last.
+    // Try an unresponsive member last, because its timeout could cost the lease.
     std::remove_copy(options_.coordinators.begin(), options_.coordinators.end(),
                      std::back_inserter(candidates), silent_);
     if (!silent_.empty()) candidates.push_back(std::exchange(silent_, {}));
-    // If a member names another one as the leader, that one is asked next, but only once.
+    // Follow a redirect next, unless that member was already tried in this round.
     for (std::size_t i = 0; i < candidates.size() && i < options_.coordinators.size() * 2 + 2; ++i) {
       std::string leads;
       if (auto connection = open_at(candidates[i], leads)) return connection;
@@ -242,8 +239,8 @@ std::shared_ptr<Connection> Link::open_at(const std::string& address, std::strin
   const Instant asked = clock_.now();
   const auto opened = connection->client().open_session(request, options_.call_timeout);
   const Instant now = clock_.now();
-  // If this process was held up meanwhile, the leader's clock has moved on since it answered. Deadlines that
-  // are computed from the answer would be past already.
+  // If this process was paused during the call, the leader's clock reading is stale, and deadlines computed
+  // from it would already have passed.
   const bool is_late = now - asked > options_.call_timeout;
   const auto clock_ms = opened ? static_cast<std::uint64_t>(opened->clock_ms) : 0;
   const bool is_possible = opened && Minter::is_possible(session_of(*opened), clock_ms);
@@ -254,7 +251,7 @@ std::shared_ptr<Connection> Link::open_at(const std::string& address, std::strin
   if (!opened && opened.error().problem() != nullptr) leads = opened.error().problem()->leader;
   const std::string why = fmt::format("{}: {}", address,
                                       !opened   ? opened.error().text()
-                                      : is_late ? std::string("it answered too late to be believed")
+                                      : is_late ? std::string("the response arrived too late to be used")
                                                 : impossible(*opened));
   const std::lock_guard lock(mutex_);
   if (problem_ != why) runtime_.log(log_level::debug, why);
@@ -263,7 +260,7 @@ std::shared_ptr<Connection> Link::open_at(const std::string& address, std::strin
 }
 
 struct Link::Polling {
-  bool is_out = false;  // a poll is on its way
+  bool is_out = false;  // a poll is in flight
   std::optional<rpc::CallResult<wire::Polled>> answer;
 };
 
@@ -274,7 +271,7 @@ void Link::poll(const std::shared_ptr<Connection>& connection) {
   request.commands_max = commands_of_a_poll_max;
   request.wait_ms = static_cast<std::int32_t>(poll_wait.count());
   while (true) {
-    send_reports(*connection);  // before the coordinator asks for it
+    send_reports(*connection);  // First, so that the coordinator does not resend these commands.
     connection->client().poll(request, poll_wait + options_.call_timeout,
                               [this, polling](rpc::CallResult<wire::Polled> answer) {
                                 {
@@ -295,13 +292,13 @@ void Link::poll(const std::shared_ptr<Connection>& connection) {
       return;
     }
     connection->minter->clock(static_cast<std::uint64_t>((*answer)->clock_ms), clock_.now());
-    // A process that ends its branches itself is sent commands for what it is about to report. If it polls a
-    // little later, the coordinator need not send them any more.
+    // A process that finishes its own branches receives commands that it is about to report. Delaying the
+    // next poll lets the reports arrive first.
     if (!(*answer)->commands.empty() && !on_commands_(std::move((*answer)->commands)))
       wait_until(clock_.now() + gathering);
   }
-  send_all_reports(*connection);  // nobody else could
-  // The session is given up, or no longer right. So the leader need not wait until it expires.
+  send_all_reports(*connection);  // the last chance on this session
+  // Close the session, so that the leader need not wait for it to expire.
   wire::CloseSession goodbye;
   goodbye.session = connection->session();
   const auto closed = connection->client().close_session(goodbye, goodbye_timeout);

@@ -1,15 +1,14 @@
-// The link to a cell: finds the leader, keeps a session with it, and fetches the commands for this process.
+// The client's session with the cluster: discovers the leader, opens a session and polls for commands.
 //
-//               a member answers           it leads, a session is open
-//   looking ─────────────────────▶ asking ────────────────────────────▶ up
-//    ▲  ▲                             │ another leads: it is asked next   │
-//    │  └─────────────────────────────┘ nobody does: a while later        │
-//    └────────────────────────────────────────────────────────────────────┘
-//                   broken, deposed, or the session has ended
+//                  leader found, session opened
+//    discovering ────────────────────────────────▶ connected
+//     ▲ │      ▲                                       │
+//     └─┘      └───────────────────────────────────────┘
+//    redirect     connection failed, leader changed or session expired
+//    or backoff
 //
-// The link's own thread does all this, and polls while a connection is up. Other threads make their calls
-// through that connection, and wait if there is none. Each connection has one session. A connection that was
-// given up is never used again.
+// A dedicated thread runs this state machine. Other threads send requests over the current connection and
+// wait if there is none. Each connection has one session, and an abandoned connection is never reused.
 #pragma once
 
 #include <chrono>
@@ -54,14 +53,14 @@ struct Connection {
   }
 
   const std::string address;
-  std::optional<Minter> minter;      // once the session is open
-  const std::unique_ptr<Gate> gate;  // of a probe; else null
-  rpc::Channel channel;              // last: its destructor ends all calls while the rest still exists
+  std::optional<Minter> minter;      // set once the session is open
+  const std::unique_ptr<Gate> gate;  // null except in tests
+  rpc::Channel channel;              // Last, so that it cancels calls while the other members exist.
 };
 
 class Link {
  public:
-  // Called on the link's thread; must not block. Returns whether any of the commands was new here.
+  // Called on the session thread and must not block. Returns whether any command was new.
   using OnCommands = std::function<bool(std::vector<wire::Command> commands)>;
 
   Link(Runtime& runtime, OnCommands on_commands);
@@ -69,36 +68,36 @@ class Link {
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;
 
-  // Ends the link's thread, and all waits for a connection.
+  // Signals the thread to exit and wakes all callers that wait for a connection.
   void stop();
-  // Likewise, and waits until its thread has ended: then it passes on no commands any more.
+  // Stops and joins the thread. No commands are delivered afterwards.
   void finish();
-  // Under this number the coordinator knows whether this process is still there, whichever session it has.
+  // Returns an id that identifies this process to the coordinator across sessions.
   [[nodiscard]] std::int64_t owner() const { return static_cast<std::int64_t>(seed_ >> 1 | 1); }
-  // The clock has jumped.
+  // Wakes waiters after a jump of the test clock.
   void time_jumped();
 
-  // The resources that this process serves from now on, and its steps of sagas. A new session tells them to the coordinator.
+  // Sets the resources and saga steps that this process serves, and opens a new session to announce them.
   void serve(std::vector<std::string> resources, std::vector<std::string> steps);
 
-  // The connection that is up; waits for one. Null: there was none in time, or `stop` or the link was
-  // stopped.
+  // Returns the current connection, waiting if necessary. Returns null on timeout, `stop` or shutdown.
   [[nodiscard]] std::shared_ptr<Connection> connection(Instant until, const std::stop_token& stop);
-  // Whether a connection is up. Waits for one until there has been none for a second: finding another leader takes less.
+  // Returns whether there is a connection. Waits until the outage has lasted one second, which covers a
+  // leader election.
   [[nodiscard]] bool is_up_soon(const std::stop_token& stop);
-  // Call it when `connection` has failed. Looks for the leader anew, unless another connection is up already.
-  // `leader`: the address that was named as the leader's.
+  // Abandons a failed connection and restarts discovery, unless it was already replaced. `leader` is a
+  // redirect address, if any.
   void doubt(const std::shared_ptr<Connection>& connection, const std::string& leader = {});
-  // Why there is no connection now, for people.
+  // Returns the last connection error, for messages.
   [[nodiscard]] std::string problem() const;
 
-  // Makes the call, on one connection after another, until there is an answer other than "ask the leader",
-  // "pending" or "unknown". None: there was no such answer by `until`, or it was stopped.
+  // Sends one attempt of a transaction request.
   using Call =
       std::function<void(Connection& connection, rpc::CallTimeout timeout, rpc::Done<wire::Answer> done)>;
-  // If it is stopped it asks once more, so that the caller mostly knows what became of its work.
+  // Retries `call` until the verdict is not not_leader, pending or unknown. Returns nullopt at `until`. After
+  // `stop`, retries for one more call timeout, so that the caller usually learns the outcome.
   [[nodiscard]] std::optional<wire::Answer> ask(const Call& call, Instant until, const std::stop_token& stop);
-  // For those on whose answer nothing depends.
+  // Same as request(), but returns immediately on `stop`. For requests whose response is optional.
   [[nodiscard]] std::optional<wire::Answer> ask_unless_stopped(const Call& call, Instant until,
                                                                const std::stop_token& stop);
 
@@ -143,19 +142,19 @@ class Link {
     return std::nullopt;
   }
 
-  // Calls `send` with the connection that is up, if there is one, and on the link's thread with each later one while the
-  // result lives. It must not block, and must own what it uses: its last call may still run when the result is gone.
+  // Calls `send` with the current connection, if any, and on the session thread with every later one while
+  // the returned handle exists. `send` must not block and must own its captures, because a call may outlive
+  // the handle.
   using Send = std::function<void(Connection& connection)>;
   [[nodiscard]] std::shared_ptr<Send> on_each_connection(Send send);
 
-  // Reports what was done with a command. It is sent soon, together with others. If it is lost, the command
-  // comes again.
+  // Queues the result of a command for the next batch. If the report is lost, the coordinator resends the
+  // command.
   void report(wire::Report report);
 
  private:
   struct Polling;
-  // Under load, reports and commands gather for this long before they are sent or fetched: a call costs more
-  // than its content.
+  // The batching window for reports and commands under load, where per-request overhead dominates.
   static constexpr std::chrono::milliseconds gathering{3};
 
   [[nodiscard]] static std::optional<Retry> retry_after(const rpc::CallError& error);
@@ -182,13 +181,14 @@ class Link {
   void run();
   [[nodiscard]] std::shared_ptr<Connection> find_leader();
   [[nodiscard]] std::shared_ptr<Connection> open_at(const std::string& address, std::string& leads);
-  // Polls until the connection is given up, or the resources that this process serves have changed.
+  // Polls until the connection is abandoned or the served resources change.
   void poll(const std::shared_ptr<Connection>& connection);
-  // Sends reports while it waits. None: the connection is given up, or its session is no longer right.
+  // Waits for the poll's response and sends reports meanwhile. Returns nullopt if the connection is abandoned
+  // or the session is outdated.
   [[nodiscard]] std::optional<rpc::CallResult<wire::Polled>> wait_for(
       Polling& polling, const std::shared_ptr<Connection>& connection);
   void publish(const std::shared_ptr<Connection>& connection);
-  // Does nothing while other reports are on their way.
+  // Does nothing while another batch is in flight.
   void send_reports(Connection& connection);
   void send_all_reports(Connection& connection);
   void wait_until(Instant until, const std::stop_token& stop = {});
@@ -200,23 +200,23 @@ class Link {
   const OnCommands on_commands_;
   rpc::Reactor reactor_;
 
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::condition_variable_any changed_;
   bool stopping_ = false;
   std::shared_ptr<Connection> connection_;
-  Instant down_since_;  // if there is none
+  Instant down_since_;  // valid while there is no connection
   std::vector<std::string> serves_;
   std::vector<std::string> steps_;
-  bool reopen_ = false;  // what is served has changed since the session was opened
-  std::string hint_;     // who is said to lead
-  std::string problem_ = "no coordinator has answered yet";
+  bool reopen_ = false;  // the served resources changed after the session opened
+  std::string hint_;     // the presumed leader's address
+  std::string problem_ = "no coordinator has responded yet";
   std::vector<std::weak_ptr<Send>> sends_;
   std::vector<wire::Report> reports_;
-  bool reporting_ = false;     // a report is on its way
-  Instant report_again_ = {};  // the next report is not sent earlier
+  bool reporting_ = false;     // a batch is in flight
+  Instant report_again_ = {};  // the earliest time for the next batch
 
-  Random random_;       // only the link's thread uses it
-  std::string silent_;  // likewise: the member that did not answer when its session was given up
+  Random random_;       // session thread only
+  std::string silent_;  // session thread only; the member that did not respond to close_session
   std::thread thread_;
 };
 

@@ -1,5 +1,4 @@
-// Makes the ids of new transactions without asking the coordinator: from a session that the leader of a term
-// opened.
+// Generates transaction ids locally, without a round trip, from the parameters of a session.
 #pragma once
 
 #include <algorithm>
@@ -24,20 +23,20 @@ class Minter {
     txn::SessionNumber number;
     std::uint32_t timeout_s_max = 0;
   };
-  // Whether ids of transactions can be made from what a coordinator says.
+  // Returns whether the session's parameters fit in an xid.
   [[nodiscard]] static bool is_possible(const Session& session, std::uint64_t clock_ms) {
     return session.incarnation <= txn::Xid::incarnation_max && session.term.value() <= txn::Xid::term_max &&
            txn::term_of(session.number) == session.term && txn::nth_of(session.number) != 0 &&
            session.timeout_s_max >= 1 && session.timeout_s_max <= txn::Xid::timeout_s_max &&
            clock_ms <= txn::Xid::clock_ms_max;
   }
-  // `clock_ms` is what the leader's clock showed a little before `now`.
+  // `clock_ms` is the leader's clock shortly before `now`.
   Minter(const Session& session, std::uint64_t clock_ms, Instant now)
       : session_(session), clock_ms_(clock_ms), read_at_(now) {}
 
   [[nodiscard]] const Session& session() const { return session_; }
-  // Call it when the leader's clock was read again. Xids never go back in time, nor past the latest time that
-  // they can hold.
+  // Applies a new reading of the leader's clock. Ignores readings that would move time backwards or overflow
+  // an xid.
   void clock(std::uint64_t clock_ms, Instant now) {
     const std::lock_guard lock(mutex_);
     if (clock_ms <= clock_at(now) || clock_ms > txn::Xid::clock_ms_max) return;
@@ -48,7 +47,7 @@ class Minter {
     const std::lock_guard lock(mutex_);
     return clock_at(now);
   }
-  // None: the session has no number left.
+  // Returns nullopt if the session's sequence numbers are exhausted.
   [[nodiscard]] std::optional<txn::Xid> next(std::chrono::milliseconds timeout, Instant now) {
     const std::lock_guard lock(mutex_);
     if (sequence_ == txn::Xid::sequence_max) return std::nullopt;
@@ -68,14 +67,14 @@ class Minter {
     const auto since = std::chrono::duration_cast<std::chrono::milliseconds>(now - read_at_);
     return clock_ms_ + static_cast<std::uint64_t>(std::max<std::int64_t>(since.count(), 0));
   }
-  // Whole seconds, rounded up, and no more than the leader allows.
+  // Rounds the timeout up to seconds and clamps it to the leader's limit.
   [[nodiscard]] std::uint32_t seconds_of(std::chrono::milliseconds timeout) const {
     const auto seconds = std::chrono::ceil<std::chrono::seconds>(timeout).count();
     return static_cast<std::uint32_t>(std::clamp<std::int64_t>(seconds, 1, session_.timeout_s_max));
   }
 
   const Session session_;
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::uint64_t clock_ms_;
   Instant read_at_;
   std::uint32_t sequence_ = 0;

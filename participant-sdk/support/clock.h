@@ -1,4 +1,4 @@
-// The time of a client: the machine's monotonic clock, or what a test makes of it.
+// The client's clock: the system's monotonic clock plus an offset that tests control.
 #pragma once
 
 #include <chrono>
@@ -18,19 +18,19 @@ class Clock {
   explicit Clock(const Probe* probe) : probe_(probe) {}
 
   [[nodiscard]] Instant now() const { return std::chrono::steady_clock::now() + ahead(); }
-  // Unlike now(), this goes on while the machine is suspended.
+  // Returns a time that, unlike now(), also advances during system suspend.
   [[nodiscard]] std::chrono::nanoseconds since_boot() const {
     timespec now{};
     ::clock_gettime(CLOCK_BOOTTIME, &now);
     return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec) + ahead();
   }
-  // When that moment comes by the machine's clock, as far as is known now.
+  // Converts a time point to the system's monotonic clock, using the current offset.
   [[nodiscard]] Instant on_machine(Instant moment) const { return moment - ahead(); }
   [[nodiscard]] std::chrono::milliseconds aged(std::chrono::milliseconds age) const {
     return probe_ == nullptr ? age : probe_->aged(age);
   }
 
-  // Waits until `holds`, until that moment, or until `stop` is requested.
+  // Waits until `predicate` is true, `until` is reached or a stop is requested.
   template <class Holds>
   void wait(std::condition_variable_any& changed, std::unique_lock<std::mutex>& lock,
             const std::stop_token& stop, Instant until, Holds holds) const {

@@ -1,11 +1,11 @@
-// An error as a constant: its code, its text, and what to do about it. Called, it makes the exception.
+// A compile-time error template: a code, a message and a remedy. Calling it creates the exception.
 //
-//   constexpr ErrorText<rolled_back, 1> too_slow{"VOW-5999", "{name} has waited for {} ms", "raise the timeout", may_retry};
+//   constexpr ErrorTemplate<rolled_back, 1> too_slow{"VOW-5999", "{name} waited {} ms", "raise the timeout"};
 //   throw too_slow(preparation, waited_ms);
 //
-// The first argument is the xid or the preparation that the error concerns, if there is one. Each further one replaces
-// a `{}`, first in the text and then in the hint. The compiler checks their number. `{name}` and `{branch}` are those of
-// the preparation.
+// The optional first argument is the xid or preparation that the error concerns. The other arguments replace
+// each `{}`, first in the message and then in the remedy; the compiler checks their number. `{name}` and
+// `{branch}` come from the preparation.
 #pragma once
 
 #include <initializer_list>
@@ -19,7 +19,7 @@
 
 namespace vow::sdk {
 
-// What an error says about its transaction: see error::facts.
+// The effect of an error on its transaction; see error::details.
 struct Consequence {
   bool retryable = false;
   vow::outcome outcome = outcome::rolled_back;
@@ -37,10 +37,10 @@ class ErrorText {
  public:
   consteval ErrorText(const char* code, const char* what, const char* hint, Consequence then = {})
       : code_(code), what_(what), hint_(hint), then_(then) {
-    if (places_in(what) + places_in(hint) != count) throw "the texts have another number of {}";
+    if (places_in(what) + places_in(hint) != count) throw "wrong number of {} placeholders";
   }
 
-  // The same, under the code that it has in one kind of database.
+  // Returns a copy with a database-specific code.
   [[nodiscard]] constexpr ErrorText with_code(const char* code) const {
     ErrorText other = *this;
     other.code_ = code;

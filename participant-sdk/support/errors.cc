@@ -27,7 +27,7 @@ namespace {
 
 using txn::Reason;
 
-// Whether the next attempt, which is another transaction, may succeed.
+// Returns whether a new transaction may succeed after a rollback for this reason.
 bool may_end_better(Reason reason) {
   switch (reason) {
     case Reason::past_deadline:
@@ -63,7 +63,7 @@ error::facts facts_of(const wire::Answer& answer, const std::string& xid, const 
           .what = fmt::format("'{}' was not committed: {}{}{}", name, why,
                               limit.empty() ? std::string() : fmt::format(" (the coordinator's {})", limit),
                               answer.__isset.why ? " (" + answer.why + ")" : std::string()),
-          .hint = fmt::format("`vow explain {}` says more", code),
+          .hint = fmt::format("see `vow explain {}`", code),
           .xid = xid,
           .retryable = may_end_better(reason)};
 }
@@ -106,7 +106,7 @@ void throw_verdict(const wire::Answer& answer, const std::string& xid, const std
   if (answer.verdict == wire::Verdict::rolled_back) throw rolled_back(std::move(about));
   about.retryable = false;
   about.outcome = outcome::unknown;
-  about.hint = "do not do it again; client::wait() tells what became of it; " + about.hint;
+  about.hint = "do not retry; call client::wait() to get the outcome; " + about.hint;
   throw outcome_unknown(std::move(about));
 }
 

@@ -20,17 +20,17 @@ std::uint64_t seed_of_this_process() {
 
 client_options checked(client_options options) {
   if (options.coordinators.empty())
-    throw bad_options("no coordinator is given",
-                      "name the cluster's members in client_options::coordinators");
+    throw bad_options("no coordinator endpoint is configured",
+                      "list the cluster's members in client_options::endpoints");
   for (const std::string& address : options.coordinators) {
     if (!parse_endpoint(address))
-      throw bad_options(fmt::format("'{}' is no address of a coordinator", address), "write it as host:port");
+      throw bad_options(fmt::format("invalid coordinator endpoint '{}'", address), "use host:port");
   }
   if (options.workers == 0 || options.workers > 1'000)
-    throw bad_options(fmt::format("{} workers cannot be", options.workers), "choose 1 to 1000; 4 is usual");
+    throw bad_options(fmt::format("invalid number of workers: {}", options.workers), "choose 1 to 1000; the default is 4");
   if (options.lease < std::chrono::milliseconds(100) || options.lease > std::chrono::minutes(10))
     throw bad_options(fmt::format("a lease of {} ms is not allowed", options.lease.count()),
-                      "choose 100 ms to 10 minutes; 10 s is usual");
+                      "choose 100 ms to 10 minutes; the default is 10 s");
   if (options.process.empty()) {
     char host[256] = {};
     ::gethostname(host, sizeof(host) - 1);

@@ -80,7 +80,7 @@ class Runtime {
   std::mutex random_mutex_;
   Random random_;  // guarded by random_mutex_
 
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::condition_variable_any changed_;
   bool stopping_ = false;
   std::uint64_t connections_ = 0;

@@ -1,4 +1,4 @@
-// Calls a function when its scope is left, in whichever way. The function must not throw.
+// Calls a function on scope exit. The function must not throw.
 #pragma once
 
 #include <utility>

@@ -1,5 +1,5 @@
-// Through a probe, tests reach into a client (participant-sdk/testing). In production there is none, and all
-// that is left of this is the check of a null pointer.
+// The interfaces through which the test kit (participant-sdk/testing) controls a client. In production the
+// probe is null, and each hook costs one pointer check.
 #pragma once
 
 #include <chrono>
@@ -16,52 +16,51 @@ namespace vow::sdk {
 
 enum class Edge : std::uint8_t { before, after };
 
-// A client, as its probe sees it. The probe may use it on any thread, until Probe::end() returns.
+// The client operations available to a probe, on any thread, until Probe::end() returns.
 class Probed {
  public:
-  // Called after the probe has put the client's clock forward.
+  // Notifies the client that its clock was advanced.
   virtual void time_jumped() = 0;
-  // Whether the probe has ended the client. Then the client must not do or undo anything any more.
+  // Returns whether the client has crashed, after which it must have no further effects.
   [[nodiscard]] virtual bool is_dead() const = 0;
-  // Names of the prepared branches that it holds.
+  // Returns the names of the prepared branches that the client holds.
   [[nodiscard]] virtual std::vector<std::string> held() const = 0;
-  // Searches each of its resources for branches that are left prepared, as it does by itself from time to
-  // time. Returns how many were found, of any age; a resource that another instance searches now counts as
-  // one.
+  // Runs a recovery scan on every resource. Returns the number of prepared branches of any age; a resource
+  // that another process is scanning counts as one.
   virtual std::size_t recover_all() = 0;
 
  protected:
   ~Probed() = default;
 };
 
-// Stands in front of a channel, and may lose or delay the calls that pass.
+// A wrapper around a channel that may drop or delay calls.
 class Gate : public rpc::Caller {
  public:
-  // Called before the channel is destroyed. Delayed calls end, and nothing is passed on any more.
+  // Fails the delayed calls and stops forwarding. Called before the channel is destroyed.
   virtual void close() = 0;
 };
 
-// The probe of one client. Any thread may call it, unless said otherwise.
+// The test hooks of one client. Thread-safe.
 class Probe {
  public:
   virtual ~Probe() = default;
 
-  // The client lives between these two calls. Each is called once.
+  // Called once each, at the start and the end of the client's lifetime.
   virtual void begin(Probed& client) = 0;
   virtual void end() = 0;
 
-  // The client reaches this edge of a step, of a branch on `resource` or of the transaction. An exception
-  // thrown here ends the client, as if its process were killed; from then on every call throws it.
+  // Called before and after each protocol step. `resource` is empty for a step of the whole transaction. An
+  // exception crashes the client, and every later call throws it too.
   virtual void reached(step at, Edge edge, const std::string& resource) = 0;
-  // Throws if the client has ended in this way.
+  // Throws if the client has crashed.
   virtual void check_alive() = 0;
 
-  // How far its clock is ahead of the machine's monotonic one. It may jump, forward only.
+  // Returns the offset from the system's monotonic clock. It never decreases.
   [[nodiscard]] virtual std::chrono::nanoseconds ahead() const = 0;
-  // Converts an age by the machine's clock into an age by this clock.
+  // Converts an age in real time to an age by the test clock.
   [[nodiscard]] virtual std::chrono::milliseconds aged(std::chrono::milliseconds age) const = 0;
 
-  // Makes the gate in front of a channel that is being made.
+  // Creates the interceptor for a channel that is under construction.
   [[nodiscard]] virtual std::unique_ptr<Gate> before(rpc::Caller& to) = 0;
 };
 

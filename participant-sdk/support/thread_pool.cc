@@ -60,8 +60,8 @@ void Tasks::run() {
 
 namespace {
 
-// Each thread takes the next function that nobody has taken, so no one waits for a thread that is busy
-// elsewhere. Helpers that come too late find nothing to do, and touch nothing of a caller that has returned.
+// A set of functions that threads claim one at a time, so the caller never waits for a busy pool thread. A
+// helper that starts late finds no work and does not touch the caller's state.
 class Round {
  public:
   explicit Round(std::vector<std::function<void()>> all) : all_(std::move(all)), problems_(all_.size()) {}
@@ -76,8 +76,8 @@ class Round {
   void wait() {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [&] { return over_ == all_.size(); });
-    // The last helper may destroy this object while the caller still looks at what was thrown. So the caller takes that
-    // with it.
+    // Move the exceptions out, because the last helper may destroy this object while the caller is handling
+    // one.
     const std::vector<std::exception_ptr> problems = std::move(problems_);
     for (const std::exception_ptr& problem : problems) {
       if (problem) std::rethrow_exception(problem);
@@ -90,7 +90,7 @@ class Round {
   std::mutex mutex_;
   std::condition_variable changed_;
   std::size_t over_ = 0;                      // guarded by mutex_
-  std::vector<std::exception_ptr> problems_;  // each written by who has taken it, before it is over
+  std::vector<std::exception_ptr> problems_;  // each written by the thread that claimed the function
 };
 
 }  // namespace

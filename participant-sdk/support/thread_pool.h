@@ -1,5 +1,4 @@
-// A queue of work with threads of its own, which start with the first task. Work that waits for other work needs another
-// queue.
+// A thread pool that starts its threads on demand. A task must not wait for another task in the same pool.
 #pragma once
 
 #include <condition_variable>
@@ -29,10 +28,9 @@ class Tasks {
   Tasks(const Tasks&) = delete;
   Tasks& operator=(const Tasks&) = delete;
 
-  // `task` must not throw. Throws if there is no thread for it, and none can be started.
+  // Queues a task, which must not throw. Throws if the pool has no thread and cannot start one.
   void post(std::function<void()> task);
-  // Waits for all tasks that were posted. Later ones run at once, on the thread that posts them. A task must
-  // not call this.
+  // Waits for all queued tasks. Tasks posted later run inline. Must not be called from a task.
   void finish();
   [[nodiscard]] bool has_finished() {
     const std::lock_guard lock(mutex_);
@@ -43,7 +41,7 @@ class Tasks {
   void run();
 
   const std::uint32_t threads_max_;
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   bool finished_ = false;
   std::uint32_t idle_ = 0;
@@ -51,8 +49,8 @@ class Tasks {
   std::vector<std::thread> threads_;
 };
 
-// Runs each of them once, here or wherever a thread is free; returns when
-// all are over. If some throw, throws what the first of those did.
+// Runs the functions in parallel on the calling thread and the pool, and waits for all of them. Rethrows the
+// exception of the first function in the list that failed.
 void side_by_side(Tasks& with, std::vector<std::function<void()>> all);
 
 }  // namespace vow::sdk

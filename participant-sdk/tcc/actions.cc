@@ -15,7 +15,8 @@ branch_info info_of(const preparation& as, const std::string& action, const Step
   return {.xid = as.xid, .action = action, .branch = as.branch, .step = step};
 }
 
-// Throws why an attempt may not begin. `found` is the row that prevents it; none if the deadline is past.
+// Throws the reason why a try is rejected. `found` is the conflicting row, or nullopt if the deadline has
+// passed.
 [[noreturn]] void refuse(const preparation& as, const std::optional<row>& found) {
   if (!found) throw too_late_for_database(as, "begin");
   if (found->state == state::cancelled) throw cancelled_before(as);
@@ -30,7 +31,7 @@ class ActionBranch final : public branch {
 
   ballot prepare() override {
     if (what_->kind == record::kind::hooks) {
-      was_prepared_ = true;  // or may have been
+      was_prepared_ = true;  // set first, because a failed prepare also needs a rollback
       in_.prepare(*what_, as_, bytes_);
     }
     return ballot::prepared;
@@ -52,16 +53,16 @@ class ActionBranch final : public branch {
 
 std::shared_ptr<const known_action> Actions::add(known_action one) {
   if (one.name.empty() || one.name.size() > 64)
-    throw bad_options("an action's name has 1 to 64 characters", "choose a short one, such as \"reserve\"");
+    throw bad_options("an action name must have 1 to 64 characters", "choose a short name, such as \"reserve\"");
   const bool is_step = one.kind == record::kind::step;
   if (!one.attempt || (!is_step && (!one.confirm || !one.cancel)))
-    throw bad_options("an action lacks one of its functions: " + one.name,
-                      "give all three; one that has nothing to do may be empty inside");
+    throw bad_options("missing callback in action " + one.name,
+                      "provide all three callbacks; use a no-op where there is nothing to do");
   const auto shared = std::make_shared<const known_action>(std::move(one));
   const std::lock_guard lock(mutex_);
   if (!known_.try_emplace(shared->name, shared).second)
-    throw bad_options("this resource has an action '" + shared->name + "' already",
-                      "give each action a name of its own, and add it once");
+    throw bad_options("action '" + shared->name + "' is already registered on this resource",
+                      "register each action once, with a unique name");
   return shared;
 }
 
@@ -100,13 +101,13 @@ void Actions::attempt(const known_action& what, const preparation& as, std::stri
     });
   } catch (const error& why) {
     if (!was_done || why.outcome() != outcome::unknown) throw;
-    // Nobody will vote for this branch, so it is certain to be rolled back.
+    // No vote will be sent for this branch, so its rollback is certain.
     undo_now_or_later(as);
     throw attempt_in_doubt(as, without_retry_advice(why));
   }
 }
 
-// If it cannot be done now, recovery does it once the deadline is past.
+// On failure, recovery rolls the branch back after the deadline.
 void Actions::undo_now_or_later(const preparation& as) noexcept {
   try {
     rollback(as);
@@ -123,10 +124,10 @@ void Actions::prepare(const known_action& what, const preparation& as, std::stri
   book_->transact(as, [&](void*, record::rows& table) {
     const auto found = table.find(as);
     was_overtaken = !found || found->which != as || found->state != state::attempting;
-    if (!found) return what.cancel(nullptr, info_of(as, what.name), bytes);  // the mark is gone by now
+    if (!found) return what.cancel(nullptr, info_of(as, what.name), bytes);  // tombstone expired
     if (found && found->which == as) {
-      // If its rollback came while the hook ran, it could not know what the hook did, and has to come again. It
-      // notices by the state, which is another one than before.
+      // A rollback that ran concurrently with the hook may have missed its effects. The state change makes
+      // that rollback run again.
       table.change(as, state::prepared, bytes);
     }
   });
@@ -153,9 +154,9 @@ void Actions::commit(const preparation& as) {
     const auto found = table.find(as);
     const bool is_that = found && found->which == as;
     if (is_that && found->state == state::committed) return;
-    if (!found) throw cannot_commit(as, "nothing of it is on record here");
+    if (!found) throw cannot_commit(as, "it has no record in this database");
     if (!is_that || found->state != state::prepared)
-      throw cannot_commit(as, fmt::format("on record is {}, {}", found->which.name(), name(found->state)));
+      throw cannot_commit(as, fmt::format("the database has {} in state {}", found->which.name(), name(found->state)));
     if (found->kind == record::kind::hooks) {
       hook = found;
       return;
@@ -173,8 +174,8 @@ void Actions::rollback(const preparation& as) {
     book_->transact(as, [&](void* handle, record::rows& table) {
       if (table.add({as, record::kind::tcc, {}, state::cancelled, {}})) return;
       const auto found = table.find(as);
-      // No row: the deadline is past, so no attempt may begin any more. The row of another preparation: this
-      // one never existed.
+      // Without a row, the deadline has passed and no try can start. A row with another nonce means that this
+      // branch never existed.
       if (!found || found->which != as || found->state == state::cancelled) return;
       if (found->state == state::committed) throw cannot_roll_back(as);
       if (found->kind == record::kind::hooks) {

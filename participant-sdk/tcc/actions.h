@@ -1,29 +1,29 @@
-// Branches that are recorded as a row. Functions of the program attempt, confirm and cancel them.
+// TCC actions, hooks and saga steps. A barrier row records each branch's state, which makes duplicate and
+// reordered calls safe. A * marks work done in one local transaction.
 //
-//   call           row found           does
-//   attempt        none                adds `prepared`, runs the function            in one transaction
-//                  any                 refuses: this is a repetition, or comes after its cancel
-//   prepare        none                adds `attempting`; runs the hook; makes it `prepared`
-//                  cancelled meanwhile runs the rollback hook, refuses
-//   commit         prepared            runs the function, makes it `committed`       in one transaction (tcc)
-//                  committed           nothing
-//   rollback       none                adds `cancelled`, so that a late attempt is refused
-//                  attempting,prepared runs the function, makes it `cancelled`       in one transaction (tcc)
-//                  cancelled           nothing
+//    operation   existing row          effect
+//    try         none                  inserts `prepared`, runs the callback *
+//                any                   rejects a duplicate, or a try after its cancel
+//    prepare     none                  inserts `attempting`, runs the hook, sets `prepared`
+//                cancelled meanwhile   rejects; the rollback hook runs
+//    commit      prepared              runs the callback, sets `committed` * (TCC)
+//                committed             none
+//    rollback    none                  inserts `cancelled`, which blocks a late try
+//                attempting, prepared  runs the callback, sets `cancelled` * (TCC)
+//                cancelled             none
+//    saga step   none                  inserts `attempting`, runs the callback, sets `committed` *
+//                attempting            fails for an operator to resolve: the callback ended the transaction
+//                committed             returns the stored output
+//                cancelled             refuses the step
+//    compensate  none                  inserts `cancelled`, which blocks a late step
+//                committed             runs the callback, sets `cancelled` *
+//                cancelled             none
 //
-// Functions of hooks run outside of any transaction, between the one that looks and the one that notes the end: they may
-// take long, or use the same database. So two of them may run at once.
+// Hooks may be slow or use the same database, so they run between the transaction that reads the row and the
+// one that updates it. Two invocations of a hook may therefore overlap.
 //
-//   saga's step    none                adds `attempting`, runs the function, makes it `committed`   in one transaction
-//                  attempting          fails: the function has ended that transaction by itself, and an operator must look
-//                  committed           nothing: its output is on record
-//                  cancelled           refuses
-//   its undoing    none                adds `cancelled`, so that a late attempt is refused
-//                  committed           runs the function, makes it `cancelled`       in one transaction
-//                  cancelled           nothing
-//
-// A rollback first tries to add its `cancelled` row. Otherwise, two rollbacks could both look, find nothing,
-// and wait for each other's locks.
+// A rollback tries to insert `cancelled` before it reads. Otherwise two rollbacks could both find no row and
+// then deadlock on the insert.
 #pragma once
 
 #include <cstdint>
@@ -42,63 +42,65 @@
 
 namespace vow::sdk {
 
-// Where a saga's step works.
+// The execution mode of a saga step.
 enum class Runs : std::uint8_t {
-  in_database,     // in one local transaction with its record
-  outside,         // nobody keeps a record
-  as_transaction,  // the coordinator has it on record
+  in_database,     // in one local transaction with its barrier row
+  outside,         // without deduplication
+  as_transaction,  // deduplicated by the coordinator
 };
 
 struct known_action {
-  // `handle` is that of the adapter; none for hooks and what runs outside; a vow::tx for a transaction.
+  // `handle` is the adapter's handle, a vow::tx for a transactional step, or null for hooks and external
+  // steps.
   using function = std::function<void(void* handle, const branch_info&, std::string& bytes)>;
   std::string name;
   record::kind kind = record::kind::tcc;
   Runs runs = Runs::in_database;
   function attempt;  // or prepare
-  function confirm;  // or commit; a saga's step has none
-  function cancel;   // or rollback; a saga's step may have none
+  function confirm;  // or commit; empty for a saga step
+  function cancel;   // or rollback; optional for a saga step
 };
 
-// A step of a saga, as the coordinator asks for it.
+// The coordinator's request to execute or compensate a saga step.
 struct WantedStep {
-  preparation as;  // its nonce is always the same
+  preparation as;  // has a constant nonce
   std::string name;
   std::string input;
   bool may_refuse = false;
   bool may_be_undone = false;
-  // To undo it:
-  bool by_hand = false;  // an operator has done it
-  std::optional<std::string>
-      output{};  // what it returned; none: the coordinator does not know whether it was done
-  // Runs a transaction that is committed only if it is the one to do the step, or to undo it. `work` returns the step's output.
+  // For compensation only:
+  bool by_hand = false;  // an operator completed the step manually
+  std::optional<std::string> output{};  // nullopt if the coordinator does not know whether the step ran
+  // Runs a transaction that commits only if the saga still needs this command. `work` returns the step's
+  // output.
   std::function<void(const std::function<std::string(tx&)>& work)> transact{};
 };
 
-// Another process or thread is at work on the same step. It reports.
+// Thrown if another thread or process is running the same step and will report its result.
 struct StepAtWorkElsewhere {};
 
 class transaction;
 
-// A function of an action at work, as row_locks.cc sees it.
+// The context of a running callback, for row operations (row_locks.cc).
 struct Step {
   record::rows& rows;
-  transaction* of;  // null: it is confirmed or cancelled, whatever became of the transaction's process
+  transaction* of;  // null in confirm and cancel, which may run in another process
   const std::string& resource;
 };
 
 // The actions of one resource. Thread-safe.
 class Actions {
  public:
-  // `in`: null if nothing is to be recorded.
+  // `store` is null if the resource has no barrier table.
   explicit Actions(record::book* in, std::string resource = {}) : book_(in), resource_(std::move(resource)) {}
 
-  // Throws misuse if the action has no name, or if another one has the same name.
+  // Registers an action. Throws misuse if its name is invalid or taken, or a callback is missing.
   [[nodiscard]] std::shared_ptr<const known_action> add(known_action one);
 
-  // Null: none of that name was added.
+  // Returns null if no action has this name.
   [[nodiscard]] std::shared_ptr<const known_action> known(const std::string& name) const;
-  // Runs the attempt, if it is tcc. The branch is as branch.h says; it may be destroyed without being ended.
+  // Creates a branch (see branch.h) and, for TCC, runs the try callback. The branch may be destroyed
+  // unfinished.
   [[nodiscard]] std::unique_ptr<branch> begin(const std::shared_ptr<const known_action>& what,
                                               const preparation& as, std::string_view bytes,
                                               transaction* of = nullptr);
@@ -106,8 +108,9 @@ class Actions {
   void commit(const preparation& as);
   void rollback(const preparation& as);
 
-  // --- sagas' steps (saga_steps.cc)
-  // Returns its output. Throws StepAtWorkElsewhere, and vow::refused if, and only if, nothing of the step has happened or ever will.
+  // Saga steps are implemented in saga_steps.cc.
+  // Returns the step's output. Throws StepAlreadyRunning, or vow::refused if and only if the step has had no
+  // effect and never will.
   [[nodiscard]] std::string do_step(const WantedStep& what);
   void undo_step(const WantedStep& what);
 
@@ -118,12 +121,12 @@ class Actions {
   [[nodiscard]] std::shared_ptr<const known_action> step_named(const WantedStep& what) const;
   enum class End : std::uint8_t { confirm, cancel };
   void run(End end, void* handle, const record::row& found, record::rows* table = nullptr) const;
-  // Returns false if the branch has gone on meanwhile: its hook has to run again.
+  // Runs the commit or rollback hook. Returns false if the row changed meanwhile and the hook must run again.
   [[nodiscard]] bool end_hook(End end, const record::row& found);
 
   record::book* const book_;
   const std::string resource_;
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::map<std::string, std::shared_ptr<const known_action>> known_;
 };
 

@@ -38,7 +38,7 @@ outcome settle_alone(book& in, const preparation& as) {
   auto came_to = outcome::unknown;
   in.transact(as, [&](void*, rows& table) {
     row mark{as, kind::alone, {}, state::cancelled, {}};
-    mark.although_late = true;  // so that it meets a commit that is still under way
+    mark.although_late = true;  // conflicts with a commit that is still in flight
     const auto found = table.add(mark) ? std::nullopt : table.find(as);
     const bool is_committed = found && found->which == as && found->state == state::committed;
     came_to = is_committed ? outcome::committed : outcome::rolled_back;

@@ -1,4 +1,4 @@
-// Steps of sagas. One that works in a database takes effect once, whatever is repeated or comes late (actions.h).
+// Saga steps. A step in a database takes effect exactly once despite duplicate or late commands (actions.h).
 #include <utility>
 
 #include "participant-sdk/support/errors.h"
@@ -15,7 +15,7 @@ namespace {
 
 using record::state;
 
-// More than that no coordinator keeps.
+// The coordinator's limit on a step's output.
 constexpr std::size_t output_bytes_max = 64 * 1024;
 
 branch_info info_of(const WantedStep& what, const Step* step = nullptr) {
@@ -25,7 +25,7 @@ branch_info info_of(const WantedStep& what, const Step* step = nullptr) {
 
 void check(const known_action& action, const WantedStep& what) {
   if (what.may_be_undone && !action.cancel)
-    throw refused("the saga may have to undo " + what.name + ", which was registered without a way to do so");
+    throw refused("the saga may have to compensate " + what.name + ", which has no compensation");
 }
 
 std::string output_of(const known_action& action, const WantedStep& what, void* handle,
@@ -36,12 +36,12 @@ std::string output_of(const known_action& action, const WantedStep& what, void* 
   return output;
 }
 
-// Throws if the row says that the step was refused or undone, or does not say what became of it.
+// Returns the stored output. Throws if the step was refused or compensated, or is in doubt.
 std::string output_on_record(record::rows& table, const preparation& as) {
   const auto found = table.find(as);
   if (found && found->state == state::attempting) throw step_in_doubt(as);
   if (found && found->state == state::committed) return found->payload;
-  throw refused(found && !found->payload.empty() ? found->payload : "it was undone before");
+  throw refused(found && !found->payload.empty() ? found->payload : "the step was already compensated");
 }
 
 }  // namespace
@@ -64,13 +64,14 @@ std::string Actions::do_step(const WantedStep& what) {
 
 std::string Actions::do_in_database(const known_action& action, const WantedStep& what) {
   std::string output;
-  bool has_asked = false;  // for its row
+  bool has_asked = false;  // the insert was attempted
   bool has_begun = false;
   try {
     check(action, what);
     book_->transact(what.as, [&](void* handle, record::rows& table) {
       has_asked = true;
-      // As long as it is at work it is not `committed`: the work may end the local transaction, although it must not.
+      // The row stays `attempting` during the callback, which exposes a callback that wrongly commits the
+      // local transaction.
       if (!table.add({what.as, record::kind::step, what.name, state::attempting, {}})) {
         output = output_on_record(table, what.as);
         return;
@@ -82,12 +83,12 @@ std::string Actions::do_in_database(const known_action& action, const WantedStep
     });
     return output;
   } catch (const error& why) {
-    // Somebody else has the row: another attempt at the same step.
+    // Another attempt of the same step holds the row.
     if (has_asked && !has_begun && why.retryable()) throw StepAtWorkElsewhere();
     throw;
   } catch (const refused& why) {
     if (!what.may_refuse) throw;
-    // It speaks for all attempts: another one may have been done, or may come later.
+    // A refusal must hold for all attempts, so check for an earlier success and block later ones.
     bool is_done = false;
     book_->transact(what.as, [&](void*, record::rows& table) {
       is_done = !table.add({what.as, record::kind::step, what.name, state::cancelled, why.what()});
@@ -102,7 +103,7 @@ void Actions::undo_step(const WantedStep& what) {
   const auto action = step_named(what);
   std::string given = what.output.value_or("");
   if (action->runs == Runs::as_transaction) {
-    // Otherwise no transaction has done it, and the coordinator commits none any more.
+    // Without an output, no transaction has executed the step, and the coordinator will not commit one.
     if (!what.output) return;
     if (!action->cancel) throw step_without_undo(what.as, what.name);
     return what.transact([&](tx& in) {
@@ -112,7 +113,7 @@ void Actions::undo_step(const WantedStep& what) {
     });
   }
   if (action->runs == Runs::outside) {
-    if (!action->cancel && !what.output) return;  // then do_step() has refused
+    if (!action->cancel && !what.output) return;  // execute_step() refused the step
     if (!action->cancel) throw step_without_undo(what.as, what.name);
     return action->cancel(nullptr, info_of(what), given);
   }
@@ -122,7 +123,7 @@ void Actions::undo_step(const WantedStep& what) {
                    what.by_hand ? given : std::string()});
     if (is_new && !what.by_hand) return;
     const auto found = table.find(what.as);
-    // The operator has looked at it since.
+    // An operator has resolved the in-doubt step.
     const bool is_settled = found && found->state == state::attempting && what.by_hand;
     if (found && found->state == state::attempting && !is_settled) throw step_in_doubt(what.as);
     if (!is_settled && (!found || found->state != state::committed)) return;

@@ -17,14 +17,14 @@ namespace {
 using namespace std::chrono_literals;
 using Machine = std::chrono::steady_clock;
 
-// How many transactions() shows: more than any test should make.
+// The limit for transactions(), which no test should reach.
 constexpr std::size_t shown_max = 10'000;
-// settle() first only watches, for `rest_by_itself`. Then it lets `time_at_once` pass again and again, less
-// than what makes a session expire, and watches for `look_every` in between.
+// settle() polls for `settle_grace` without advancing the clock. It then advances by `settle_step`, which is
+// below the session timeout, after each poll.
 constexpr auto rest_by_itself = 20ms;
 constexpr auto time_at_once = 4s;
 constexpr auto look_every = 2ms;
-// As long as a client waits at most before it looks for its coordinator again.
+// A client's maximum reconnect backoff.
 constexpr auto found_again = 1s;
 
 vow::outcome outcome_of(const std::string& state) {
@@ -80,7 +80,7 @@ class cluster::inside {
     const std::lock_guard lock(mutex_);
     coordinator_.start();
   }
-  // When this returns, the coordinator has judged all deadlines by the new time.
+  // Advances the clock and waits until the coordinator has processed the expired deadlines.
   void advance(std::chrono::milliseconds time) {
     stage_->advance(time);
     const std::lock_guard lock(mutex_);
@@ -91,7 +91,7 @@ class cluster::inside {
   auto ask(Task task) {
     const std::lock_guard lock(mutex_);
     if (!coordinator_.is_running())
-      throw std::logic_error("the cluster is stopped: nobody can say what became of its transactions");
+      throw std::logic_error("cannot query transactions: the cluster is stopped");
     std::invoke_result_t<Task, services::NodeCoordinator&> answer;
     coordinator_.on_loop([&](services::NodeCoordinator& coordinator) { answer = task(coordinator); });
     return answer;
@@ -99,7 +99,7 @@ class cluster::inside {
 
  private:
   const std::shared_ptr<Stage> stage_ = std::make_shared<Stage>();
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   Coordinator coordinator_{stage_->clock()};
 };
 
@@ -118,8 +118,6 @@ client_options cluster::options(const std::string& process) const {
 
 void cluster::advance(std::chrono::milliseconds time) { inside_->advance(time); }
 
-// --- faults
-
 void cluster::crash_before(step at, const where& which) {
   inside_->stage()->faults().plan(Crash{at, sdk::Edge::before}, which);
 }
@@ -137,8 +135,6 @@ void cluster::delay(request what, std::chrono::milliseconds time, const where& w
 }
 std::size_t cluster::faults_left() const { return inside_->stage()->faults().left(); }
 
-// --- the coordinator
-
 void cluster::stop() { inside_->stop(); }
 
 void cluster::start() {
@@ -151,8 +147,6 @@ void cluster::restart() {
   start();
 }
 
-// --- looking
-
 void cluster::settle(std::chrono::milliseconds patience) {
   const auto begun = Machine::now();
   while (true) {
@@ -163,7 +157,7 @@ void cluster::settle(std::chrono::milliseconds patience) {
     const auto waited = Machine::now() - begun;
     if (waited >= patience)
       throw unsettled(
-          fmt::format("the cluster is not at rest after {} ms: {}", patience.count(), fmt::join(left, "; ")));
+          fmt::format("the cluster did not settle within {} ms: {}", patience.count(), fmt::join(left, "; ")));
     if (waited >= rest_by_itself) advance(time_at_once);
     std::this_thread::sleep_for(look_every);
   }
@@ -180,7 +174,7 @@ std::vector<transaction_seen> cluster::transactions() const {
 
 vow::outcome cluster::outcome(const std::string& xid) const {
   const auto name = txn::parse_xid(xid);
-  if (!name) throw std::invalid_argument("'" + xid + "' is no name of a transaction");
+  if (!name) throw std::invalid_argument("invalid transaction id '" + xid + "'");
   const txn::Answer answer = inside_->ask([&](services::NodeCoordinator& coordinator) {
     return coordinator.transactions().outcome(*name, std::nullopt, txn::Asker::watcher);
   });

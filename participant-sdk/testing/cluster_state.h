@@ -1,4 +1,4 @@
-// What a cluster and its clients share. It outlives the cluster if clients do.
+// The state shared by a cluster and its clients, which may outlive the cluster.
 #pragma once
 
 #include <chrono>
@@ -19,7 +19,7 @@ class Stage {
   [[nodiscard]] Faults& faults() { return faults_; }
   [[nodiscard]] Alarms& alarms() { return alarms_; }
 
-  // Clients are registered from their beginning to their end.
+  // Registers a client until remove().
   void add(sdk::Probed& client) {
     const std::lock_guard lock(mutex_);
     clients_.insert(&client);
@@ -28,7 +28,7 @@ class Stage {
     const std::lock_guard lock(mutex_);
     clients_.erase(&client);
   }
-  // All clients that have not crashed. Apart from crashes, no client ends meanwhile.
+  // Calls `task` for each client that has not crashed. Clients cannot be destroyed meanwhile.
   template <class Task>
   void for_each_client(Task task) {
     const std::lock_guard lock(mutex_);
@@ -47,7 +47,7 @@ class Stage {
   VirtualClock clock_;
   Faults faults_;
   Alarms alarms_{clock_};
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::set<sdk::Probed*> clients_;
 };
 

@@ -22,7 +22,7 @@ using namespace std::chrono_literals;
 
 constexpr NodeId self{1};
 constexpr std::size_t io_threads = 1;
-// Small, so that it leads soon and deadlines are judged often.
+// Short, for a fast election and frequent deadline checks.
 constexpr auto tick = 5ms;
 
 std::uint64_t draw() {
@@ -36,14 +36,14 @@ T or_throw(storage::Result<T> result) {
   return *std::move(result);
 }
 
-// There is nobody else in the cell.
+// The transport of a node without peers.
 struct Nowhere final : node::Transport {
   void send(node::PeerMessage) override {}
 };
 
 services::CoordinatorOptions coordinator_options() {
   services::CoordinatorOptions options;
-  options.leader.transactions.finish_after_ms = 0;  // so that what is finished is soon on record
+  options.leader.transactions.finish_after_ms = 0;  // persist completions promptly
   return options;
 }
 
@@ -56,9 +56,9 @@ node::Options node_options() {
 
 }  // namespace
 
-// What outlives a process.
+// The state that survives a restart.
 struct Coordinator::Durable {
-  // Each cluster is a cell of its own, so that nothing of another cluster is taken for this one's.
+  // A random cluster id keeps clusters from recovering each other's branches.
   const std::uint32_t cell = static_cast<std::uint32_t>(draw() | 1);
   storage::MemoryLogStore log{storage::Identity{CellId(cell), self}};
   storage::MemoryDisk disk;
@@ -68,11 +68,12 @@ struct Coordinator::Durable {
     services::Replica first;
     first.found({cell, 1}, {});
     const auto begun = node::bootstrap(*snapshots, first, {.voters = {self}});
-    VOW_CHECK(begun.ok(), "a disk in memory refused a snapshot: {}", begun.error().what);
+    VOW_CHECK(begun.ok(), "cannot write a snapshot to the in-memory disk: {}", begun.error().what);
   }
 };
 
-// A process. Its members end in the opposite order of their making, except what is stopped by hand.
+// The state of one run of the node. The destructor stops the server and the loop before the members are
+// destroyed.
 struct Coordinator::Running {
   Running(Durable& durable, const VirtualClock& clock, std::uint16_t at_port)
       : snapshots(or_throw(storage::FileSnapshotStore::open_on(durable.disk))),
@@ -92,7 +93,7 @@ struct Coordinator::Running {
     loop.stop();
   }
 
-  // Returns once it leads.
+  // Starts the loop and waits until the node is the leader.
   void run() {
     const auto leads = std::make_shared<std::promise<void>>();
     loop.at_turn_end([this, leads, told = false]() mutable {
@@ -136,7 +137,7 @@ void Coordinator::on_loop(const std::function<void(services::NodeCoordinator&)>&
     task(running_->coordinator);
     done->set_value();
   });
-  VOW_CHECK(posted, "the coordinator at {} takes nothing", address_);
+  VOW_CHECK(posted, "cannot post a task to the coordinator at {}", address_);
   done->get_future().get();
 }
 

@@ -1,10 +1,9 @@
-// A coordinator in this process: a cell of one real node, served on a loopback port, which keeps its log in
-// memory.
+// An in-process, single-node coordinator with an in-memory log, listening on a loopback port. Threads:
 //
-//   threads   vow-node       the loop: consensus, state, coordinator   (services::CoordinatorLoop)
-//             vow-log        "writes" the log                          (node::DiskThread)
-//             vow-snapshot   likewise snapshots
-//             vow-rpc-0      clients                                   (net::Server)
+//    vow-node       consensus, state machine and coordinator   (services::CoordinatorLoop)
+//    vow-log        log writes                                 (node::DiskThread)
+//    vow-snapshot   snapshot writes
+//    vow-rpc-0      client connections                         (net::Server)
 #pragma once
 
 #include <functional>
@@ -17,22 +16,22 @@
 
 namespace vow::testing {
 
-// For one thread at a time.
+// Not thread-safe.
 class Coordinator {
  public:
-  // The clock must outlive it. Throws if no port is free.
+  // Starts the coordinator. `clock` must outlive it. Throws if no port is free.
   explicit Coordinator(const VirtualClock& clock);
   ~Coordinator();
 
-  // Returns once it leads and answers.
+  // Starts the node and waits until it is the leader.
   void start();
-  // As if it were killed: what is durable stays.
+  // Simulates a crash. Durable state survives.
   void stop();
   [[nodiscard]] bool is_running() const { return running_ != nullptr; }
-  // "host:port": the same as long as it lives.
+  // Returns "host:port", which is stable across restarts.
   [[nodiscard]] const std::string& address() const { return address_; }
 
-  // Runs `task` on the loop, and returns after that. Call it only while the coordinator runs.
+  // Runs `task` on the coordinator's loop and waits for it. The coordinator must be running.
   void on_loop(const std::function<void(services::NodeCoordinator&)>& task);
 
  private:

@@ -7,20 +7,20 @@
 namespace vow::testing {
 namespace {
 
-constexpr const char* was_closed = "the connection ended before the call was sent";
+constexpr const char* was_closed = "the connection closed before the call was sent";
 
 }  // namespace
 
 struct LateCalls::Held {
   rpc::CallFrame frame;
   rpc::CallTimeout timeout;
-  rpc::CallDone done;  // empty: it was told
+  rpc::CallDone done;  // empty once invoked
 };
 
-// Shared with the alarms, which outlast the calls.
+// Shared with the timers, which may fire after close().
 struct LateCalls::Shared {
-  std::mutex mutex;           // guards what follows, and is held while a call goes on
-  rpc::Caller* to = nullptr;  // null: it is gone
+  std::mutex mutex;           // guards the members below; held while a call is forwarded
+  rpc::Caller* to = nullptr;  // null after close()
   std::set<std::shared_ptr<Held>> held;
 
   void go_on(const std::shared_ptr<Held>& call) {
@@ -69,7 +69,7 @@ void LateCalls::add(const rpc::CallFrame& frame, rpc::CallTimeout timeout, std::
   alarms_.in(late_by, [shared = shared_, call] { shared->go_on(call); });
   if (timeout >= late_by) return;
   alarms_.in(timeout, [shared = shared_, call] {
-    shared->give_up(call, rpc::CallFailure::Kind::unanswered, "no answer in time: a test holds it up");
+    shared->give_up(call, rpc::CallFailure::Kind::unanswered, "timed out: delayed by an injected fault");
   });
 }
 

@@ -1,4 +1,4 @@
-// Calls that are held up on their way.
+// Delays the delivery of RPC calls.
 #pragma once
 
 #include <chrono>
@@ -12,15 +12,16 @@ namespace vow::testing {
 // Thread-safe.
 class LateCalls {
  public:
-  // The alarms must outlive it, and `to` must exist until close().
+  // `timers` must outlive this object, and `target` must exist until close().
   LateCalls(Alarms& alarms, rpc::Caller& to);
   LateCalls(const LateCalls&) = delete;
   LateCalls& operator=(const LateCalls&) = delete;
 
-  // Ends the calls that are held up, without sending them. Later calls end in the same way.
+  // Fails the pending calls and all later ones without sending them.
   void close();
 
-  // Sends the call after `late_by`. The caller gives it up after `timeout`, but it arrives all the same.
+  // Sends the call after `delay`. If `timeout` expires first, the caller sees a failure but the call is still
+  // delivered.
   void add(const rpc::CallFrame& frame, rpc::CallTimeout timeout, std::chrono::milliseconds late_by,
            rpc::CallDone done);
 

@@ -1,4 +1,4 @@
-// The faults that a test has planned and that have not struck yet.
+// The injected faults that have not triggered yet.
 #pragma once
 
 #include <chrono>
@@ -14,13 +14,13 @@
 
 namespace vow::testing {
 
-// A client dies at this edge of this step.
+// A client crash before or after a step.
 struct Crash {
   step at;
   sdk::Edge edge;
 };
 
-// What becomes of a request: it is lost, or its answer is, or it arrives later.
+// The effect of a network fault on a request.
 struct Passage {
   enum class How : std::uint8_t { lost, answer_lost, late };
   How how = How::lost;
@@ -31,16 +31,16 @@ struct Disturbance {
   Passage passage;
 };
 
-// Thread-safe. Each fault strikes once.
+// Thread-safe. Each fault triggers once.
 class Faults {
  public:
   void plan(std::variant<Crash, Disturbance> what, const where& which);
   [[nodiscard]] std::size_t left() const;
 
-  // Whether the process dies at this edge.
+  // Returns whether the process crashes at this point.
   [[nodiscard]] bool strikes(const std::string& process, step at, sdk::Edge edge,
                              const std::string& resource);
-  // What becomes of this request; none: it passes as usual.
+  // Returns the fault for this request, or nullopt to deliver it normally.
   [[nodiscard]] std::optional<Passage> strikes(const std::string& process, request what);
 
  private:
@@ -48,11 +48,11 @@ class Faults {
     std::variant<Crash, Disturbance> what;
     where which;
   };
-  // Counts down the faults for which `fits` is true, and takes the one whose turn it is.
+  // Counts down the faults that satisfy `matches`, and removes and returns the first one that is due.
   template <class Fits>
   std::optional<Planned> take(const std::string& process, const std::string& resource, Fits fits);
 
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::vector<Planned> planned_;
 };
 

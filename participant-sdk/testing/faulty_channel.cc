@@ -7,7 +7,7 @@
 namespace vow::testing {
 namespace {
 
-// The kind of request, if tests can disturb it.
+// Returns the request type, or nullopt if faults do not apply to the method.
 std::optional<request> request_of(std::string_view method) {
   if (method == "vote" || method == "votes") return request::vote;
   if (method == "commit" || method == "commits") return request::commit;
@@ -47,13 +47,14 @@ void Wire::call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout, const 
   ended->get_future().get();
 }
 
-// The callbacks refer to the process, not to this object, since answers may come after it has ended.
+// The callbacks capture the process instead of `this`, because responses may arrive after the channel is
+// destroyed.
 void Wire::pass(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallDone done, const Send& send) {
   const auto what = request_of(frame.method());
-  // A poll waits for as long as nothing is to be done, and a request for a lock for as long as others hold it.
+  // A crash does not wait for long polls, which may block indefinitely.
   const bool is_awaited = what != request::poll && what != request::acquire_lock;
   const bool leaves = is_awaited ? process_->sends() : !process_->is_dead();
-  if (!leaves) return fail(done, rpc::CallFailure::Kind::unsent, "the process was ended by a test");
+  if (!leaves) return fail(done, rpc::CallFailure::Kind::unsent, "the process was killed by an injected crash");
   if (is_awaited) {
     done = [process = process_, done = std::move(done)](const rpc::CallOutcome& outcome) {
       done(outcome);
@@ -64,10 +65,10 @@ void Wire::pass(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallDone d
   if (!passage) return send(std::move(done));
   switch (passage->how) {
     case Passage::How::lost:
-      return fail(done, rpc::CallFailure::Kind::unanswered, "the request was lost by a test");
+      return fail(done, rpc::CallFailure::Kind::unanswered, "the request was dropped by an injected fault");
     case Passage::How::answer_lost:
       return send([done = std::move(done)](const rpc::CallOutcome&) {
-        fail(done, rpc::CallFailure::Kind::unanswered, "the answer was lost by a test");
+        fail(done, rpc::CallFailure::Kind::unanswered, "the response was dropped by an injected fault");
       });
     case Passage::How::late:
       return late_.add(frame, timeout, passage->late_by, std::move(done));

@@ -1,4 +1,4 @@
-// Stands between a client and its channel to the coordinator, and loses or delays requests and answers.
+// Wraps a client's channel to the coordinator and drops or delays requests and responses.
 #pragma once
 
 #include <functional>
@@ -12,7 +12,7 @@ namespace vow::testing {
 
 class Wire final : public sdk::Gate {
  public:
-  // `to` must exist until close().
+  // `target` must exist until close().
   Wire(std::shared_ptr<Process> of, rpc::Caller& to);
 
   void call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallDone done) override;

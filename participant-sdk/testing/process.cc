@@ -5,7 +5,7 @@
 namespace vow::testing {
 namespace {
 
-// Calls end by themselves before that.
+// An upper bound; calls time out sooner.
 constexpr std::chrono::seconds arrival_patience{30};
 
 }  // namespace
@@ -41,7 +41,7 @@ std::unique_ptr<sdk::Gate> Process::before(rpc::Caller& to) {
 
 bool Process::sends() {
   const std::lock_guard lock(mutex_);
-  if (life_ != Life::alive) return false;  // while it dies, only what was sent before arrives
+  if (life_ != Life::alive) return false;  // A dying process starts no new calls.
   ++on_their_way_;
   return true;
 }

@@ -1,9 +1,8 @@
-// A client under test, as if it were a process of its own: it can be killed at any of its steps.
+// Simulates the process of a client under test, which can crash at any protocol step.
 //
-//   alive ──a crash that is planned──▶ dying ──what it had sent has arrived──▶ dead
+//    alive ──injected crash──▶ dying ──in-flight calls complete──▶ dead
 //
-//   dying  its threads come to no further step
-//   dead   nothing leaves it any more
+// A dying process reaches no further step, and a dead one sends nothing.
 #pragma once
 
 #include <condition_variable>
@@ -30,12 +29,11 @@ class Process final : public sdk::Probe, public std::enable_shared_from_this<Pro
   }
   [[nodiscard]] std::unique_ptr<sdk::Gate> before(rpc::Caller& to) override;
 
-  // --- for its wires
   [[nodiscard]] const std::string& name() const { return name_; }
   [[nodiscard]] Stage& stage() { return *stage_; }
-  // Call it before a call is sent: a dying process waits until the call has arrived. False: it is dead.
+  // Registers an outgoing call, which a crash waits for. Returns false if the process has crashed.
   [[nodiscard]] bool sends();
-  // Call it when the call has ended.
+  // Unregisters a completed call.
   void arrived();
   [[nodiscard]] bool is_dead() const;
 
@@ -46,7 +44,7 @@ class Process final : public sdk::Probe, public std::enable_shared_from_this<Pro
   const std::shared_ptr<Stage> stage_;
   sdk::Probed* client_ = nullptr;
 
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   Life life_ = Life::alive;
   step died_at_ = step::enlist;

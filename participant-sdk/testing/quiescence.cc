@@ -14,11 +14,11 @@ std::vector<std::string> unfinished_of(const services::NodeCoordinator& coordina
   for (const char* const state : states_at_work) {
     for (const services::TransactionShown& each :
          coordinator.status().list_transactions({.state = state, .resource = {}})) {
-      const std::string waits = each.waiting_for.empty() ? "" : "; it waits for " + each.waiting_for;
+      const std::string waits = each.waiting_for.empty() ? "" : "; blocked on " + each.waiting_for;
       left.push_back(fmt::format("transaction {} is {}{}", each.xid, each.state, waits));
     }
   }
-  // A new leader takes up what is on record little by little.
+  // A new leader resumes the replicated decisions gradually.
   const std::size_t on_record = coordinator.machine().decisions().unfinished();
   if (left.empty() && on_record > 0) left.push_back(fmt::format("{} decisions are unfinished", on_record));
   return left;

@@ -1,4 +1,4 @@
-// What a cluster still has to do before it is at rest.
+// Lists the unfinished work that cluster::settle() waits for.
 #pragma once
 
 #include <string>
@@ -9,9 +9,9 @@
 
 namespace vow::testing {
 
-// One line of text about each thing that the coordinator has not finished. Call it on the coordinator's loop.
+// Returns one line for each piece of unfinished work in the coordinator. Must run on the coordinator's loop.
 [[nodiscard]] std::vector<std::string> unfinished_of(const services::NodeCoordinator& coordinator);
-// Likewise for the clients and their databases. The clients search these, and end what they find.
+// Runs recovery on all clients and returns one line for each piece of their unfinished work.
 [[nodiscard]] std::vector<std::string> left_with(Stage& clients);
 
 }  // namespace vow::testing

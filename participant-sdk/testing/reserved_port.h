@@ -1,8 +1,7 @@
-// A port of the loopback for a server that starts later, or again.
+// Reserves a loopback port for a server that starts later or restarts.
 //
-// A server that asks for any free port, stops and starts again may find that Linux has given its port to
-// somebody's connection meanwhile. Here a socket is bound to the port and never listens: Linux gives the port
-// to nobody else, and a server that reuses addresses (SO_REUSEADDR), as most do, may listen there.
+// While a server is down, Linux may assign its ephemeral port to another connection. A bound socket that
+// never listens prevents that, and still lets a server with SO_REUSEADDR listen on the port.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +24,7 @@ class HeldPort {
     auto* const any = reinterpret_cast<sockaddr*>(&address);
     const bool is_bound = ::setsockopt(socket_, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
                           ::bind(socket_, any, size) == 0 && ::getsockname(socket_, any, &size) == 0;
-    if (!is_bound) throw std::runtime_error("no port of the loopback is free");
+    if (!is_bound) throw std::runtime_error("cannot reserve a loopback port");
     number_ = ntohs(address.sin_port);
   }
   ~HeldPort() { ::close(socket_); }

@@ -22,7 +22,7 @@ void Alarms::in(std::chrono::milliseconds time, Task task) {
 }
 
 void Alarms::time_jumped() {
-  { const std::lock_guard lock(mutex_); }  // it is not between looking at the clock and waiting
+  { const std::lock_guard lock(mutex_); }  // Ensures that the thread is not between reading the clock and waiting.
   changed_.notify_all();
 }
 

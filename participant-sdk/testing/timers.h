@@ -1,4 +1,4 @@
-// Runs tasks at given times of a cluster's clock.
+// Runs tasks at scheduled times of the virtual clock.
 #pragma once
 
 #include <chrono>
@@ -12,14 +12,14 @@
 
 namespace vow::testing {
 
-// Thread-safe. The tasks run on a thread of its own.
+// Thread-safe. Tasks run on a dedicated thread.
 class Alarms {
  public:
   using Task = std::function<void()>;
 
-  // The clock must outlive it.
+  // `clock` must outlive this object.
   explicit Alarms(const VirtualClock& clock) : clock_(clock), thread_([this] { run(); }) {}
-  // Tasks that are not due by then never run.
+  // Discards the tasks that are not due yet.
   ~Alarms();
   Alarms(const Alarms&) = delete;
   Alarms& operator=(const Alarms&) = delete;
@@ -33,7 +33,7 @@ class Alarms {
   void run();
 
   const VirtualClock& clock_;
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   bool stopping_ = false;
   std::multimap<Instant, Task> tasks_;

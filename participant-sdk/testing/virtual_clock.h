@@ -1,4 +1,4 @@
-// The time of a cluster: the machine's time, plus what a test has let pass at once.
+// The test cluster's clock: real time plus an offset that the test advances.
 #pragma once
 
 #include <atomic>
@@ -16,18 +16,18 @@ class VirtualClock {
  public:
   void advance(std::chrono::milliseconds time);
 
-  // How far it is ahead of the machine's clocks.
+  // Returns the offset from the system clocks.
   [[nodiscard]] std::chrono::milliseconds ahead() const { return std::chrono::milliseconds(ahead_ms_); }
-  // Converts an age by the machine's clock into an age by this clock.
+  // Converts an age in real time to an age by this clock.
   [[nodiscard]] std::chrono::milliseconds aged(std::chrono::milliseconds age) const;
-  // The present time, in the form that a coordinator needs.
+  // Returns the current time in the coordinator's representation.
   [[nodiscard]] txn::Moment moment() const;
 
  private:
   using Machine = std::chrono::steady_clock;
 
   std::atomic<std::int64_t> ahead_ms_{0};
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::vector<std::pair<Machine::time_point, std::chrono::milliseconds>> jumps_;
 };
 

@@ -1,4 +1,4 @@
-// How a transaction ends: its branches prepare and vote, the coordinator decides, the branches end.
+// The commit protocol: branches prepare and vote, the coordinator decides, and the branches finish.
 #include <algorithm>
 #include <utility>
 
@@ -26,17 +26,17 @@ void run_afterwards(const Runtime& runtime, const Afterwards& of, bool is_commit
     } catch (const std::exception& why) {
       problem = without_retry_advice(why);
     } catch (...) {
-      if (runtime.is_dead()) throw;  // a test has ended the client
-      problem = "what it threw is no std::exception";
+      if (runtime.is_dead()) throw;  // injected crash
+      problem = "unknown exception (not a std::exception)";
     }
-    runtime.log(log_level::warning, fmt::format("what was to be done after a {} failed: {}",
+    runtime.log(log_level::warning, fmt::format("an after_{} callback failed: {}",
                                                 is_committed ? "commit" : "rollback", problem));
   }
 }
 
 }  // namespace
 
-// A part sends its votes one by one and waits for each answer: each must count before the caller is answered.
+// A participant waits for each vote to be accepted before it responds to its caller.
 std::vector<preparation> transaction::vote() {
   core_.check_process();
   work_before_prepare();
@@ -53,8 +53,8 @@ std::vector<preparation> transaction::vote() {
     const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
       connection.client().vote(vote_of(*one, connection), timeout, done);
     };
-    // The vote is sent although it may be too late. Nobody else would tell this process so, and what it has
-    // prepared would keep others waiting until the next recovery.
+    // Vote even after the deadline. Only the response tells this process to roll back; otherwise the branch
+    // would keep its locks until the next recovery scan.
     core_.before(step::vote, one->resource);
     const auto answer = core_.link().ask(call, deadline_ + core_.options().call_timeout, options_.stop);
     core_.after(step::vote, one->resource);
@@ -69,12 +69,12 @@ std::vector<preparation> transaction::vote() {
     throw in_doubt(xid_, name_, core_.link().problem());
   }
   state_ = State::ended;
-  leave_in_doubt(prepared);  // the coordinator says how it ends
+  leave_in_doubt(prepared);  // The coordinator will send the outcome.
   return all;
 }
 
-// If the coordinator does not accept the enlistment, the shared work is lost together with the work of this
-// call, and the transaction can only roll back.
+// If the coordinator rejects the enlistment, the work of this and earlier calls is lost, and the transaction
+// can only roll back.
 std::vector<preparation> transaction::leave_to_others() {
   std::vector<preparation> all;
   for (Enlisted& one : branches_) {
@@ -99,8 +99,8 @@ std::vector<preparation> transaction::leave_to_others() {
   return all;
 }
 
-// Nobody else knows of this transaction, so nobody else has to be asked. The coordinator takes an id of its own that it never
-// heard of for that of a transaction which is rolled back. So this one gets an id that is no coordinator's.
+// Commits in one phase, because no other party knows the transaction. The xid's cluster id is cleared, since
+// a coordinator would presume a rollback for one of its own xids that it never saw.
 void transaction::commit_alone() {
   Enlisted& only = branches_.front();
   txn::Xid xid = *txn::parse_xid(xid_);
@@ -143,12 +143,12 @@ void transaction::commit_here() {
   const auto answer = decide(prepared);
   core_.after(step::decide);
   state_ = State::ended;
-  // The branches that others prepared when they were asked to were all read-only.
+  // All shared branches turned out to be read-only.
   if (answer && answer->verdict == wire::Verdict::nothing_to_commit && !is_of_saga()) return;
   const bool is_final = answer && (answer->verdict == wire::Verdict::committed ||
                                    answer->verdict == wire::Verdict::rolled_back);
-  // This request was not accepted, but an earlier one whose answer was lost may have been. Only a rollback
-  // makes the outcome certain.
+  // This request was rejected, but an earlier one whose response was lost may have been accepted. Only an
+  // explicit rollback makes the outcome certain.
   const bool is_undone = answer && !is_final && undo_at_coordinator();
   if (!is_final && !is_undone) {
     leave_in_doubt(prepared);
@@ -162,9 +162,9 @@ void transaction::commit_here() {
   if (!elsewhere.empty()) wait_for_others(commit_of(prepared));
 }
 
-// Branches run at the same time, since each waits for a database of its own. Recorded branches come last, one
-// after the other: hooks act outside of all databases, and a SQLite database lets nobody end recorded
-// branches while it has a branch of its own.
+// Runs `task` on the XA branches in parallel, then on the recorded branches sequentially. Those come last
+// because hooks have external effects, and because SQLite cannot finish a recorded branch while an XA branch
+// is open.
 void transaction::for_each(const std::function<void(Enlisted&)>& task) {
   std::vector<std::function<void()>> tasks;
   for (Enlisted& one : branches_) {
@@ -176,7 +176,7 @@ void transaction::for_each(const std::function<void(Enlisted&)>& task) {
   }
 }
 
-// Prepares all branches or none: if one cannot be prepared, the others are rolled back.
+// Prepares all branches. If one fails, rolls back all of them.
 std::vector<transaction::Enlisted*> transaction::prepare() {
   try {
     for_each([&](Enlisted& one) {
@@ -205,7 +205,7 @@ wire::Commit transaction::commit_of(const std::vector<Enlisted*>& prepared) cons
   for (const Enlisted* one : prepared) commit.preparations.push_back(on_wire(one->as));
   for (const preparation& one : called()) {
     const wire::Preparation named = on_wire(one);
-    // Each call that shares a branch has named it.
+    // A shared branch is listed by every call that used it.
     if (std::find(commit.preparations.begin(), commit.preparations.end(), named) == commit.preparations.end())
       commit.preparations.push_back(named);
   }
@@ -234,8 +234,8 @@ wire::Vote transaction::vote_of(const Enlisted& one, const Connection& on) const
   return vote;
 }
 
-// The votes are sent before the commit request, on the same connection, so all of it takes one round trip. If
-// the answer is lost, all of it is sent again; a repetition has the same effect.
+// Pipelines the votes and the commit request on one connection, in a single round trip. All are idempotent
+// and are resent if the response is lost.
 std::optional<wire::Answer> transaction::decide(const std::vector<Enlisted*>& prepared) {
   const wire::Commit commit = commit_of(prepared);
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
@@ -253,13 +253,14 @@ std::optional<wire::Answer> transaction::decide(const std::vector<Enlisted*>& pr
   return core_.link().ask(call, deadline_ + options_.outcome_timeout, options_.stop);
 }
 
-// The caller can then read its own writes everywhere. The transaction is committed, even if this wait fails.
+// Waits for remote branches, so that the caller can read its own writes. A failure here does not affect the
+// commit.
 void transaction::wait_for_others(const wire::Commit& decided) {
   const Instant until = core_.clock().now() + options_.completion_timeout;
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(until - core_.clock().now());
     wire::Commit waiting = decided;
-    constexpr std::int64_t an_hour_ms = 3'600'000;  // longer than that the coordinator keeps nobody waiting
+    constexpr std::int64_t an_hour_ms = 3'600'000;  // the coordinator's maximum wait
     waiting.wait_finished_ms =
         static_cast<std::int32_t>(std::clamp<std::int64_t>(left.count(), 1, an_hour_ms));
     connection.client().commit(waiting, timeout + std::max(left, std::chrono::milliseconds(0)), done);
@@ -286,14 +287,14 @@ void transaction::end(Enlisted& one, bool committed) {
   core_.phase_two().acknowledge(one.held->as, action, one.held->resource);
 }
 
-// A branch that cannot be ended now stays held: the coordinator asks for its end again and again.
+// A branch that fails to finish stays held, and the coordinator keeps resending its command.
 void transaction::finish(bool committed) {
   for_each([&](Enlisted& one) {
     if (!one.held) return;
     try {
       end(one, committed);
     } catch (const std::exception& problem) {
-      core_.log(log_level::warning, fmt::format("{} of {} could not be ended now and will be later: {}",
+      core_.log(log_level::warning, fmt::format("cannot finish branch {} of {}, will retry: {}",
                                                 one.resource, xid_, without_retry_advice(problem)));
       core_.phase_two().release(*one.held);
     }
@@ -302,17 +303,17 @@ void transaction::finish(bool committed) {
 }
 
 void transaction::leave_in_doubt(const std::vector<Enlisted*>& prepared) {
-  afterwards_.reset();  // who has asked for it is told that the outcome is unknown, and may be gone later
+  afterwards_.reset();  // The outcome is unknown, and the callbacks' captures may not outlive the caller.
   for (Enlisted* one : prepared) core_.phase_two().release(*std::exchange(one->held, nullptr));
 }
 
 void transaction::rollback() {
   const bool was_over = std::exchange(state_, State::ended) == State::ended;
-  // As a process that is killed loses them. The child of a fork() may not touch its parent's connections.
+  // A crashed client only drops its branches, and a forked child must not use its parent's connections.
   if (core_.is_dead() || !core_.is_of_this_process()) return branches_.clear();
   if (work_) (void)work_->ends();
-  // Other services may hold branches of it. They are told before anybody waits for a database here, unless that would
-  // release named locks under which work is still to be undone.
+  // Other services may hold branches. Notify the coordinator before blocking on local databases, unless that
+  // would release named locks that protect work not yet rolled back.
   const bool others_hold_it = !was_over && path_ == root_path && (!calls_.empty() || has_asked_for_lock_);
   std::shared_ptr<Link::Send> telling;
   if (others_hold_it && !has_asked_for_lock_) {
@@ -329,7 +330,7 @@ void transaction::rollback() {
         one.at_work()->rollback();
       }
     } catch (const std::exception& problem) {
-      core_.log(log_level::warning, fmt::format("{} of {} could not be rolled back now: {}", one.resource,
+      core_.log(log_level::warning, fmt::format("cannot roll back branch {} of {} yet: {}", one.resource,
                                                 xid_, without_retry_advice(problem)));
       if (one.held) core_.phase_two().release(*one.held);
     }
@@ -345,11 +346,9 @@ void transaction::rollback() {
     (void)undo_at_coordinator();
   } catch (const std::exception& problem) {
     core_.log(log_level::warning,
-              fmt::format("{} is left to its deadline: {}", xid_, without_retry_advice(problem)));
+              fmt::format("{} will be rolled back at its deadline: {}", xid_, without_retry_advice(problem)));
   }
 }
-
-// --- what is wanted afterwards
 
 void transaction::afterwards(bool if_committed, std::function<void()> work) {
   if (state_ != State::working) throw is_over(xid_, name_);
@@ -371,7 +370,7 @@ void transaction::leave_afterwards_to_branches() {
   }
   wanted->wait_for(all.size());
   for (branch* one : all) {
-    // Not on the thread that tells: it has more branches to end.
+    // Run the callbacks on the pool, because the notifying thread has more branches to finish.
     one->when_ended([wanted, &core = core_](std::optional<bool> is_committed) {
       if (const auto end = wanted->told(is_committed))
         core.tasks().post([wanted, end, &core] { run_afterwards(core, *wanted, *end); });

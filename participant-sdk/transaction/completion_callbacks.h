@@ -1,4 +1,4 @@
-// What a program wants done in its process once it is known how a transaction has ended (vow/tx.h).
+// The after_commit() and after_rollback() callbacks of a transaction (vow/tx.h).
 #pragma once
 
 #include <atomic>
@@ -21,10 +21,10 @@ class Afterwards {
     return is_committed ? if_committed_ : if_rolled_back_;
   }
 
-  // For the part of a transaction that is told how it ends by its branches: so many of them will tell.
+  // Sets the number of branches from which a participant will learn the outcome.
   void wait_for(std::size_t branches) { left_ = branches; }
-  // One of them has ended; none: it had only read, and does not know. Returns how the transaction has ended, after
-  // the last of them.
+  // Records a finished branch; `is_committed` is nullopt if it was read-only. After the last branch, returns
+  // whether the transaction committed, if that is known.
   [[nodiscard]] std::optional<bool> told(std::optional<bool> is_committed) {
     if (is_committed) outcome_ = *is_committed ? Outcome::committed : Outcome::rolled_back;
     if (--left_ > 0 || outcome_ == Outcome::unknown) return std::nullopt;

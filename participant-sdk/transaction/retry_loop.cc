@@ -7,7 +7,8 @@
 namespace vow::sdk {
 namespace {
 
-// Its xid is known to a coordinator, unless none has answered for a while: much work needs none.
+// Begins an attempt. During a coordinator outage it begins without one, because single-database transactions
+// need none.
 std::shared_ptr<transaction> begin_attempt(client_core& core, std::string_view name,
                                            const run_options& options, bool needs_coordinator) {
   core.check_process();
@@ -17,7 +18,7 @@ std::shared_ptr<transaction> begin_attempt(client_core& core, std::string_view n
   return std::make_shared<transaction>(core, std::string(name), options, transaction::WithoutCoordinator());
 }
 
-// Whether the work that ended so is certainly not committed, and may succeed in another transaction.
+// Returns whether the error is a definite rollback that a new transaction may avoid.
 bool may_run_again(const client_core& core, const std::exception_ptr& why) {
   try {
     std::rethrow_exception(why);
@@ -30,7 +31,7 @@ bool may_run_again(const client_core& core, const std::exception_ptr& why) {
   }
 }
 
-// One attempt. True: committed. False: another attempt may succeed.
+// Runs one attempt. Returns true if it committed and false if it should be retried; throws otherwise.
 bool attempt(client_core& core, std::string_view name, const run_options& options,
              const std::function<void(tx&)>& body, bool is_last,
              const std::shared_ptr<EarlierAttempts>& attempts, bool needs_coordinator = false) {
@@ -51,7 +52,7 @@ bool attempt(client_core& core, std::string_view name, const run_options& option
     return attempt(core, name, options, body, is_last, attempts, true);
   } catch (...) {
     const std::exception_ptr why = current->undo(std::current_exception());
-    // Who gives way has done nothing wrong, and its turn comes: that does not count, unless there is to be one attempt.
+    // Being a deadlock victim does not count as an attempt, unless retries are disabled.
     const bool has_another = !is_last || (!attempts->gave_way_to.empty() && options.retry.attempts > 1);
     if (!has_another || !may_run_again(core, why)) std::rethrow_exception(why);
   }
@@ -68,7 +69,7 @@ void run_until_committed(client_core& core, std::string_view name, const run_opt
     const std::size_t lost_before = attempts->lost.size();
     if (attempt(core, name, options, body, nth >= options.retry.attempts, attempts)) return;
     if (attempts->lost.size() > lost_before)
-      continue;  // it waits in the database instead, where it comes in turn
+      continue;  // No backoff: the next attempt queues for the row lock.
     if (!attempts->gave_way_to.empty()) {
       core.outcomes().wait_for_winner(std::exchange(attempts->gave_way_to, {}), options.stop);
       --nth;

@@ -14,7 +14,7 @@
 namespace vow::sdk {
 namespace {
 
-// Only served calls can share branches: nobody would ask the initiator to prepare.
+// Disables sharing, which applies only to served calls: the initiator never receives a prepare command.
 run_options not_shared(run_options options) {
   options.share = false;
   return options;
@@ -36,11 +36,11 @@ transaction::transaction(client_core& core, std::string name, const run_options&
       begun_ms_ = xid->begin_ms;
       return;
     }
-    core_.link().doubt(connection, connection->address);  // its session has no number left
+    core_.link().doubt(connection, connection->address);  // sequence numbers exhausted
   }
 }
 
-// An id that no coordinator will ever know: its cell is 0.
+// The xid has cluster id 0, so it belongs to no coordinator.
 transaction::transaction(client_core& core, std::string name, const run_options& options, WithoutCoordinator)
     : core_(core),
       name_(std::move(name)),
@@ -73,7 +73,7 @@ transaction::transaction(client_core& core, std::string name, const run_options&
       path_(of.path),
       elsewhere_(of.works_in) {
   core_.check_process();
-  // The deadline is by the leader's clock.
+  // The xid's deadline refers to the leader's clock.
   const auto connection = core_.link().connection(core_.clock().now() + options.timeout, options_.stop);
   if (!connection) fail_without_line();
   const auto now = core_.clock().now();
@@ -85,7 +85,7 @@ transaction::transaction(client_core& core, std::string name, const run_options&
 }
 
 void transaction::fail_without_line() const {
-  core_.check_process();  // it may have been ended meanwhile
+  core_.check_process();  // A test may have crashed the client meanwhile.
   throw options_.stop.stop_requested() ? stopped(name_) : no_coordinator(name_, core_.link().problem());
 }
 
@@ -99,8 +99,8 @@ void transaction::continues(std::shared_ptr<EarlierAttempts> earlier) {
 std::string transaction::then(std::string saga, std::string input, std::int64_t owner) {
   if (state_ != State::working) throw is_over(xid_, name_);
   if (path_ != root_path)
-    throw bad_options("then() was called in a part of a transaction that began elsewhere",
-                      "call it where the transaction is begun and committed");
+    throw bad_options("then() is not allowed in a called service",
+                      "call it in the process that begins the transaction");
   wire::NewSaga& one = sagas_.emplace_back();
   one.saga = std::move(saga);
   if (!input.empty()) one.__set_input(std::move(input));
@@ -112,7 +112,7 @@ transaction::~transaction() {
   try {
     if (state_ == State::working) rollback();
   } catch (...) {
-    // A probe has ended the client.
+    // An injected crash.
   }
 }
 
@@ -135,7 +135,7 @@ branch& transaction::enlist(resource& on) {
     if (!work_) work_ = std::make_shared<WatchedWork>(xid_, begun_ms_, elsewhere_);
     watch_if_spread();
   }
-  // What the initiator does itself cannot be a repeated request.
+  // Only a participant's work can be a duplicate request.
   const auto make = [&](const preparation& as) {
     return on.database_->begin({.as = as,
                                 .deadline = deadline(),
@@ -170,7 +170,7 @@ branch& transaction::enlist_as(resource& on, std::string name, const MakeBranch&
   return *branches_.back().work;
 }
 
-// The branch as earlier calls have left it, or a new one that later calls will use too.
+// Takes the shared branch from earlier calls, or creates it.
 branch& transaction::enlist_shared(resource& on, const MakeBranch& make) {
   check_may_enlist(on);
   const std::string name = branch_name(shared_path, on.name());
@@ -204,9 +204,7 @@ bool transaction::pause(std::chrono::milliseconds time) const {
   return !options_.stop.stop_requested();
 }
 
-// --- deadlocks
-
-// Others may wait for it in one place, and keep it waiting in another.
+// A transaction in more than one place can block others in one and wait in another.
 void transaction::watch_if_spread() {
   const bool is_spread = work_ && (path_ != root_path || !calls_.empty() || !work_->works_in().empty());
   if (is_spread && !std::exchange(is_watched_, true)) core_.watch(work_);
@@ -231,13 +229,11 @@ std::exception_ptr transaction::undo(std::exception_ptr thrown) {
     why_undone_ = without_retry_advice(said);
     if (is_transient(said)) why = std::make_exception_ptr(transient(xid_, name_, without_retry_advice(said)));
   } catch (...) {
-    // Only the program knows it.
+    // An application-defined exception is passed on unchanged.
   }
   rollback();
   return why;
 }
-
-// --- calls
 
 std::pair<std::uint32_t, std::string> transaction::next_call() {
   if (state_ != State::working) throw is_over(xid_, "another service");
@@ -259,7 +255,7 @@ void transaction::answered(std::uint32_t nth_call, const headers& with) {
     calls_[nth_call].answered = true;
     return;
   }
-  throw bad_answer(xid_, fmt::format("there is no header {}", branches_header));
+  throw bad_answer(xid_, fmt::format("the header {} is missing", branches_header));
 }
 
 void transaction::check_calls() {
@@ -274,8 +270,6 @@ std::vector<preparation> transaction::called() const {
   for (const Call& call : calls_) all.insert(all.end(), call.branches.begin(), call.branches.end());
   return all;
 }
-
-// --- rows and named locks
 
 bool transaction::ask(resource& on, const row_request& about) {
   if (failed_) std::rethrow_exception(failed_);
@@ -299,7 +293,8 @@ bool transaction::ask(branch& in, const std::string& resource, const row_request
 }
 
 void transaction::has_lost(const std::string& resource, const row_request& about) {
-  // If it was locked before the work began, nobody else has changed it since: then the version comes from outside.
+  // A repeated conflict is not retryable: the row was locked in advance, so the stale version came from
+  // outside the transaction.
   const auto lock = about.is == row_request::kind::expect ? row_request::kind::keep : row_request::kind::lock;
   const bool may_succeed =
       !attempts_ || attempts_->lost.insert({resource, about.table, about.key, lock}).second;
@@ -325,7 +320,7 @@ void transaction::before_prepare(std::function<void()> work) {
 void transaction::work_before_prepare() {
   if (failed_) std::rethrow_exception(failed_);
   for (std::size_t i = 0; i < before_prepare_.size(); ++i) {
-    const auto next = std::move(before_prepare_[i]);  // it may add others
+    const auto next = std::move(before_prepare_[i]);  // It may add more callbacks.
     next();
   }
   before_prepare_.clear();
@@ -335,13 +330,13 @@ void transaction::work_before_prepare() {
 std::uint64_t transaction::take_lock(std::string_view name, lock_options options) {
   if (state_ != State::working) throw is_over(xid_, name_);
   if (path_ != root_path)
-    throw bad_options("lock() was called in a part of a transaction that began elsewhere",
-                      "call it where the transaction is begun and committed");
+    throw bad_options("lock() is not allowed in a called service",
+                      "call it in the process that begins the transaction");
   if (const auto known = locks_.find(name); known != locks_.end()) {
     if (options.shared || !known->second.is_shared) return known->second.token;
     throw bad_options(
-        fmt::format("'{}' holds the lock '{}' shared, and now wants it for itself", name_, name),
-        "ask for it exclusively the first time");
+        fmt::format("'{}' cannot upgrade the shared lock '{}' to exclusive", name_, name),
+        "acquire the lock exclusively from the start");
   }
   need_coordinator();
   has_asked_for_lock_ = true;

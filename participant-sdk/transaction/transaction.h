@@ -1,16 +1,13 @@
-// A transaction in the process that began it.
+// The state of a transaction in one process, either its initiator or a participant.
 //
-//                 commit(): prepares, votes, asks                 the answer
-//   working ──────────────────────────────────────▶ committing ──────────────▶ ended
-//      │                                                 │
-//      │ rollback(), or a branch cannot prepare          │ no answer in time
-//      └──────────────▶ ended                            └──────────────▶ in doubt
+//             commit(): prepare, vote, request               decision
+//    active ────────────────────────────────────▶ committing ──────────▶ finished
+//      │ rollback(), or a prepare fails               │ timeout
+//      └──▶ finished                                  └──▶ in doubt
 //
-//   in doubt   its branches stay prepared. What the coordinator says later, or recovery finds, ends them
-//
-// What holds:
-//   - A prepared branch is rolled back only when the coordinator says that its transaction is.
-//   - Each branch that was prepared is held by PhaseTwo until it has ended.
+// In doubt, the branches stay prepared until a command or recovery finishes them. Invariants:
+// - A branch that has voted is rolled back only on the coordinator's decision.
+// - PhaseTwo holds every prepared branch until it is finished.
 #pragma once
 
 #include <atomic>
@@ -33,32 +30,32 @@
 
 namespace vow::sdk {
 
-// A row that others have changed under an earlier attempt at the same work.
+// A row on which an earlier attempt had a version conflict.
 struct LostRow {
   std::string resource;
   std::string table;
   row_key key;
-  row_request::kind lock;  // as strong as the attempt needed it
+  row_request::kind lock;  // the lock mode that the attempt needed
   auto operator<=>(const LostRow&) const = default;
 };
 
-// What earlier attempts at the same work leave to the next.
+// The state carried from one attempt to the next.
 struct EarlierAttempts {
-  std::uint64_t begun_ms = 0;  // when the first began; 0: none has
-  // Rows on which they lost. The next one locks them as soon as it has a branch in their database, and so waits for its
-  // turn there.
+  std::uint64_t begun_ms = 0;  // start of the first attempt, or 0
+  // Rows with conflicts. The next attempt locks them as soon as it enlists their database, so it queues
+  // instead of conflicting again.
   std::set<LostRow> lost;
-  // Those that steps of actions have asked for, by resource and table. These have local transactions of their own, which
-  // would wait for this one.
+  // Rows that action callbacks accessed. They are never locked in advance, because the callbacks' own local
+  // transactions would block.
   std::set<std::tuple<std::string, std::string, row_key>> in_steps;
-  // The transaction to which the last one gave way; empty: none.
+  // The winner of the deadlock that aborted the last attempt, or empty.
   std::string gave_way_to;
 };
 
-// Nothing is prepared: the transaction can be run again, with a coordinator.
+// Thrown before any prepare if a transaction without a coordinator needs one. The body is then run again.
 struct NeedsCoordinator : std::exception {
   [[nodiscard]] const char* what() const noexcept override {
-    return "no coordinator answers, and this transaction needs one";
+    return "this transaction needs a coordinator, but none is reachable";
   }
 };
 
@@ -66,83 +63,86 @@ class transaction {
  public:
   // Begins a new transaction. Waits for a session. Throws unavailable, or misuse.
   transaction(client_core& core, std::string name, const run_options& options);
-  // Begins one although no coordinator answers. It can commit if one database does all of its work, and throws
-  // NeedsCoordinator as soon as more is asked of it.
+  // Begins a transaction without a coordinator. It can commit on a single database, and throws
+  // NeedsCoordinator for anything more.
   struct WithoutCoordinator {};
   transaction(client_core& core, std::string name, const run_options& options, WithoutCoordinator);
-  // The part of another process's transaction that is done here. Likewise.
+  // Joins another process's transaction as a participant. Waits for a session. Throws unavailable or misuse.
   transaction(client_core& core, std::string name, const run_options& options, const Context& of);
-  // If the transaction is still working, its work is lost.
+  // Rolls back if the transaction is still active.
   ~transaction();
   transaction(const transaction&) = delete;
   transaction& operator=(const transaction&) = delete;
 
-  // NeedsCoordinator was thrown, whatever the program has made of it.
+  // Returns whether NeedsCoordinator was thrown, even if the application caught it.
   [[nodiscard]] bool has_missed_coordinator() const { return has_missed_coordinator_; }
   [[nodiscard]] const std::string& xid() const { return xid_; }
-  // To the program, which may ask the coordinator for its outcome later. So the coordinator has to know that.
+  // Returns the xid to the application. It may query the outcome later, so the coordinator must decide the
+  // transaction.
   [[nodiscard]] const std::string& tell_xid() {
     is_told_ = true;
     return xid_;
   }
   [[nodiscard]] const std::string& name() const { return name_; }
-  // By the machine's monotonic clock.
+  // Returns the deadline by the system's monotonic clock.
   [[nodiscard]] Instant deadline() const;
 
   [[nodiscard]] branch& enlist(resource& on);
-  // Enlists one more branch, which is recorded rather than prepared.
+  // A factory for a branch. enlist_recorded() adds a branch that uses a barrier row instead of a prepared
+  // transaction.
   using MakeBranch = std::function<std::unique_ptr<branch>(const preparation& as)>;
   void enlist_recorded(resource& on, const MakeBranch& make);
-  // The next call to another service: its number and its context. Thread-safe, as answered() is.
+  // Returns the index and context header of a new outgoing call. This function and complete_call() are
+  // thread-safe.
   [[nodiscard]] std::pair<std::uint32_t, std::string> next_call();
   void answered(std::uint32_t nth_call, const headers& with);
 
-  // --- rows. Once one of these has thrown, the transaction cannot commit.
-  // False: there is no such row, or it has another version.
+  // Executes a row operation. Returns false if the row is missing or has another version. After an exception,
+  // the transaction cannot commit.
   [[nodiscard]] bool ask(resource& on, const row_request& about);
-  // The row is not as `about` relies on it. Throws conflict, and notes the row for the next attempt.
+  // Records a version conflict for the next attempt and throws conflict.
   [[noreturn]] void has_lost(const std::string& resource, const row_request& about);
-  // A step of an action asks for it.
+  // Records that an action's callback accesses the row.
   void leave_to_steps(const std::string& resource, const row_request& about) {
     if (attempts_) attempts_->in_steps.insert({resource, about.table, about.key});
   }
-  // From now on it can only be rolled back.
+  // Marks the transaction as rollback-only.
   void has_failed(std::exception_ptr why) { failed_ = std::move(why); }
-  // It is the next of these attempts, and notes there what concerns the one after it.
+  // Attaches the state shared with earlier and later attempts.
   void continues(std::shared_ptr<EarlierAttempts> earlier);
 
-  // tx::lock().
+  // Implements tx::lock().
   std::uint64_t take_lock(std::string_view name, lock_options options);
-  // `owner`: see wire::NewSaga; 0: there is none. Returns the saga's id.
+  // Adds a saga to the commit and returns its id. For `owner`, see wire::NewSaga; 0 means none.
   std::string then(std::string saga, std::string input, std::int64_t owner = 0);
-  // It does this step, or undoes it, and is committed only if the saga still wants that.
+  // Makes the transaction execute or compensate a saga step. It commits only if the saga still needs that.
   void is_step(wire::StepOfSaga step) { step_ = std::move(step); }
-  // Work that is done when the commit begins, in the order in which it was added.
+  // Adds a callback that runs, in registration order, when the commit begins.
   void before_prepare(std::function<void()> work);
   void afterwards(bool if_committed, std::function<void()> work);
 
-  // For a part: prepares its branches and votes for them. Returns these branches, and those that the called
-  // services prepared.
+  // Prepares a participant's branches and votes for them. Returns them together with the branches of the
+  // services it called.
   [[nodiscard]] std::vector<preparation> vote();
-  // Returns once it is committed and, as far as it can wait for that, ended everywhere. Throws otherwise.
+  // Commits and waits a limited time for all branches to finish. Throws unless the transaction committed.
   void commit();
-  // False: it was asked to stop.
+  // Sleeps. Returns false if a stop was requested.
   [[nodiscard]] bool pause(std::chrono::milliseconds time) const;
-  // Rolls back after the program's work threw this. Returns what its caller is to be told: the same, or a rolled_back
-  // that is retryable if the same work may succeed in a new transaction.
+  // Rolls back after the application threw. Returns the exception for the caller: the original, or a
+  // retryable rolled_back if the cause is transient.
   [[nodiscard]] std::exception_ptr undo(std::exception_ptr thrown);
-  // Rolls back the work. A branch that cannot be rolled back now is rolled back when its connection or
-  // deadline ends; nothing is thrown for it.
+  // Rolls back without throwing for failed branches, which are rolled back when their connection closes or
+  // their deadline passes.
   void rollback();
 
  private:
   enum class State : std::uint8_t { working, committing, ended };
   struct Enlisted {
-    std::string resource{};  // its name; the resource itself may be gone before
+    std::string resource{};  // a copy, because the resource may be destroyed first
     preparation as;
     std::unique_ptr<vow::branch> work{};
-    std::shared_ptr<HeldBranch> held{};      // once it is prepared
-    std::unique_ptr<SharedBranch> shared{};  // in the place of `work`
+    std::shared_ptr<HeldBranch> held{};      // set once prepared
+    std::unique_ptr<SharedBranch> shared{};  // replaces `work` for a shared branch
     [[nodiscard]] vow::branch* at_work() const { return shared ? shared->work.get() : work.get(); }
   };
 
@@ -155,17 +155,17 @@ class transaction {
   struct Call {
     Path path = root_path;
     bool answered = false;
-    std::vector<preparation> branches;  // of the answer
+    std::vector<preparation> branches;  // from the response
   };
 
   [[nodiscard]] branch& enlist_shared(resource& on, const MakeBranch& make);
   [[nodiscard]] bool is_transient(const std::exception& what) const;
-  // Deadlocks are looked for from now on, if it has work in more than one place. `calls_mutex_` is held.
+  // Enables deadlock detection if the transaction spans resources or processes. Requires `calls_mutex_`.
   void watch_if_spread();
-  // From now on it does not give way to others. Throws if it has.
+  // Disables deadlock interruption. Throws if the transaction was already chosen as a victim.
   void stay();
   void check_may_enlist(const resource& on) const;
-  // Enlists the shared branches at the coordinator, which is to ask for their votes.
+  // Enlists the shared branches with the coordinator, which requests their votes at commit time.
   [[nodiscard]] std::vector<preparation> leave_to_others();
   branch& enlist_as(resource& on, std::string name, const MakeBranch& make);
   [[noreturn]] void fail_without_line() const;
@@ -173,13 +173,13 @@ class transaction {
   [[nodiscard]] std::vector<preparation> called() const;
   void check_calls();
   void commit_here();
-  // Runs what is wanted for this end, unless that was done.
+  // Runs the callbacks for this outcome, at most once.
   void has_ended(bool is_committed);
-  // The outcome is not known yet: its branches will be told.
+  // Defers the callbacks until the branches learn the outcome.
   void leave_afterwards_to_branches();
   [[nodiscard]] bool ask(branch& in, const std::string& resource, const row_request& about);
   void lock_lost(branch& in, const std::string& resource);
-  // So the coordinator has to decide it, also without any branch.
+  // Returns whether a saga is involved, which requires a coordinator decision even without branches.
   [[nodiscard]] bool is_of_saga() const { return !sagas_.empty() || step_; }
   void work_before_prepare();
   void commit_alone();
@@ -190,7 +190,7 @@ class transaction {
   [[nodiscard]] wire::Commit commit_of(const std::vector<Enlisted*>& prepared) const;
   [[nodiscard]] wire::Rollback rollback_of_all() const;
   [[nodiscard]] wire::Vote vote_of(const Enlisted& one, const Connection& on) const;
-  // Returns whether it is certain now that the transaction can never commit.
+  // Requests a rollback. Returns whether the coordinator confirmed it.
   [[nodiscard]] bool undo_at_coordinator();
   void end(Enlisted& one, bool committed);
   void finish(bool committed);
@@ -208,24 +208,25 @@ class transaction {
   std::atomic<bool> has_missed_coordinator_{false};
   Path path_ = root_path;
   std::vector<Enlisted> branches_;
-  std::uint32_t recorded_ = 0;  // begun, whatever became of them
+  std::uint32_t recorded_ = 0;  // recorded branches begun, including failed ones
   mutable std::mutex calls_mutex_;
-  std::vector<Call>
-      calls_;  // guarded by it while the program works; later one thread alone ends the transaction
-  std::shared_ptr<WatchedWork> work_;  // likewise: a thread that calls reads it. Null: it has none yet
-  bool is_watched_ = false;            // likewise
+  // Guarded by calls_mutex_ while the body runs. Afterwards only one thread uses them.
+  std::vector<Call> calls_;
+  std::shared_ptr<WatchedWork> work_;  // same guard; null until the first enlistment
+  bool is_watched_ = false;            // same guard
   std::vector<std::function<void()>> before_prepare_;
-  std::vector<wire::NewSaga> sagas_;  // that begin with the commit
+  std::vector<wire::NewSaga> sagas_;  // started by the commit
   std::optional<wire::StepOfSaga> step_;
   std::map<std::string, OwnLock, std::less<>> locks_;
-  // Then the coordinator must hear of its end, and only the coordinator knows whether it still has its locks.
+  // If set, the coordinator must decide the transaction, because only it knows whether the locks are still
+  // held.
   bool has_asked_for_lock_ = false;
-  std::shared_ptr<EarlierAttempts> attempts_;  // null: nobody will try again
-  std::uint64_t begun_ms_ = 0;                 // by the coordinator's clock, when the first attempt was begun
-  std::vector<std::string> elsewhere_;         // for a part: resources where the transaction had work before
+  std::shared_ptr<EarlierAttempts> attempts_;  // null if there are no retries
+  std::uint64_t begun_ms_ = 0;                 // first attempt's start, by the coordinator's clock
+  std::vector<std::string> elsewhere_;         // a participant's view of the callers' resources
   std::string why_undone_;                     // for the coordinator's history
-  std::exception_ptr failed_;                  // why it can only be rolled back
-  std::shared_ptr<Afterwards> afterwards_;  // null: nothing is wanted, or the branches will tell how it ends
+  std::exception_ptr failed_;                  // set if the transaction is rollback-only
+  std::shared_ptr<Afterwards> afterwards_;  // null if there are none or they were deferred
 };
 
 // client::run(): runs `body` in new transactions until one is committed, or the last attempt has failed.

@@ -1,5 +1,6 @@
 /// @file
-/// Work that no database prepares: functions of the program do it, confirm it and undo it.
+/// Actions: transactional work that application callbacks perform, confirm and cancel, without a prepared
+/// transaction.
 ///
 /// @code
 /// vow::action reserve = accounts.tcc("reserve",
@@ -8,26 +9,21 @@
 ///     },
 ///     confirm, cancel);
 /// client.run("pay", [&](vow::tx& tx) { reserve(tx, "30"); });
-///
-/// tcc     the attempt runs at once and commits in its own local transaction. Later either `confirm` or
-///         `cancel` runs, once, in a local transaction that also records this. Others see what the attempt
-///         has reserved.
-/// hooks   for effects outside of the database. `prepare` runs when the transaction is committed. Then
-///         either `commit` or `rollback` runs until it has succeeded once, and perhaps once more: make them
-///         idempotent by branch_info::id(). `rollback` runs if `prepare` may have begun, whether or not it
-///         succeeded.
 /// @endcode
 ///
-/// A step of a saga (docs/guide/sagas.md) is such work as well, but no part of a transaction: the coordinator calls it.
+/// - **TCC.** The try callback runs immediately and commits in its own local transaction, so other
+///   transactions see its reservation. Later, either the confirm or the cancel callback takes effect exactly
+///   once, in a local transaction that also records the result.
+/// - **Hooks** are for effects outside the database. `prepare` runs when the commit begins. Then either
+///   `commit` or `rollback` is retried until it succeeds, and may run again after that, so make both
+///   idempotent by branch_info::id(). `rollback` runs whenever `prepare` may have started, even if it failed.
+/// - **Saga steps** (docs/guide/sagas.md) are called by the coordinator, outside the caller's transaction. A
+///   step stores its JSON output in `payload`. If the saga is aborted, the compensation receives that output
+///   in `payload`. A step may use one database, several or none; see resource.h.
 ///
-/// @verbatim
-/// step    What it leaves in `bytes`, as JSON, is its output. Its `undo` runs if the saga turns back, and finds the output
-///         in `bytes`. It works in one database, in several, or in none: see resource.h.
-/// @endverbatim
-///
-/// The functions that end an action are given what the attempt or `prepare` left in `bytes`. Other processes
-/// and later versions of the program find them by the action's name, so a name that was used once must keep
-/// its meaning. They run on any thread.
+/// The callbacks that finish an action receive the `payload` that the try or `prepare` callback stored. They
+/// may run on any thread. Other processes and later versions of the application look them up by the action's
+/// name, so never reuse a name for a different action.
 #pragma once
 
 #include <functional>
@@ -47,39 +43,39 @@ struct known_action;
 struct Step;
 }  // namespace sdk
 
-/// What the functions of an action are told.
+/// The context passed to an action's callbacks.
 struct branch_info {
   std::string xid;
   std::string action;
   std::string branch;
-  std::string input{};  ///< of a saga's step: JSON
+  std::string input{};  ///< the JSON input of a saga step
 
-  /// The same each time a function runs for this branch. No other branch has this id.
+  /// Returns an idempotency key: unique to this branch and the same in every invocation.
   [[nodiscard]] std::string id() const { return xid + '.' + branch; }
 
-  /// The SDK's own. Null: the function works in no database.
+  /// Internal. Null if the callback does not run in a database.
   /// @private
   const sdk::Step* step = nullptr;
 };
 
-/// What a saga's step throws if it cannot be done for a reason of the business, such as "sold out". The saga turns back. After
-/// any other exception the step is tried again.
+/// The exception that a saga step throws for a business failure, such as "sold out". It aborts the saga. Any
+/// other exception causes the step to be retried.
 class VOW_EXPORT refused : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
   ~refused() override;
 };
 
-/// A function of an action whose effects are outside of the database.
+/// A callback of an action whose effects are outside the database.
 using hook = std::function<void(const branch_info&, std::string& bytes)>;
 
-/// A copy is the same action. It may not outlive its resource.
+/// A handle to a registered action. It is copyable and must not outlive its resource.
 class VOW_EXPORT action {
  public:
   /// @private
   action(resource& on, std::shared_ptr<const sdk::known_action> is) : on_(&on), is_(std::move(is)) {}
 
-  /// Does the action as part of `in`. Each call does it once more.
+  /// Performs the action as part of `txn`. Each call creates a new branch.
   void operator()(tx& in, std::string_view bytes = {}) const;
 
  private:

@@ -1,10 +1,9 @@
 /// @file
-/// How a transaction travels to other services and back: in two headers, whatever protocol carries the
-/// requests.
+/// Propagation of a transaction between services, in two headers that any protocol can carry.
 ///
 /// @verbatim
-/// vow-context   with the request: which transaction, and where in it
-/// vow-branches  with the answer: what was prepared for it there
+/// vow-context   in the request: the transaction and the call's position in it
+/// vow-branches  in the response: the branches that the service prepared
 /// @endverbatim
 #pragma once
 
@@ -27,21 +26,21 @@ class transaction;
 inline constexpr std::string_view context_header = "vow-context";
 inline constexpr std::string_view branches_header = "vow-branches";
 
-/// Headers by their names, which are in lower case.
+/// A map from lower-case header names to values.
 using headers = std::map<std::string, std::string>;
 
-/// One request to another service, within a transaction. A request that is sent again is the same call: it
-/// carries the same headers. A call that is never answered keeps its transaction from committing.
+/// A request to another service within a transaction. A retry of the request is the same call and carries the
+/// same headers. The transaction cannot commit until all its calls are complete.
 class VOW_EXPORT call {
  public:
   /// @private
   call(std::shared_ptr<sdk::transaction> of, std::uint32_t nth, std::string context)
       : transaction_(std::move(of)), nth_(nth), context_(std::move(context)) {}
 
-  /// The headers to send with the request.
+  /// Returns the headers to send with the request.
   [[nodiscard]] vow::headers headers() const { return {{std::string(context_header), context_}}; }
-  /// Call it with the headers of the answer, if the answer says that the work was done. Names of headers may
-  /// be in any case. Throws if they are not the headers of a service that took part.
+  /// Completes the call with the headers of a successful response. Header names are case-insensitive. Throws
+  /// if the `vow-branches` header is missing or malformed.
   void answered(const vow::headers& with);
 
  private:
@@ -50,12 +49,12 @@ class VOW_EXPORT call {
   std::string context_;
 };
 
-/// What a service that was called sends back with its answer.
+/// The result of client::serve(), which the service must return to its caller.
 struct reply {
   vow::headers headers;
-  /// What the function that did the work returned. A repeated request gets the same.
+  /// The handler's return value. A duplicate request receives the same value.
   std::string body;
-  /// True if the same request was served before, so that the function did not run again.
+  /// True if the request was a duplicate and the handler did not run again.
   bool repeated = false;
 };
 

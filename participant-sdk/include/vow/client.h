@@ -1,5 +1,5 @@
 /// @file
-/// The client, through which a process talks to the coordinator. Make one for each process.
+/// The client, which connects a process to the coordinator. Create one per process.
 ///
 /// @code
 /// vow::client client{vow::client_options::from_env()};
@@ -43,51 +43,52 @@ class client_core;
 class Probe;
 }  // namespace sdk
 
-/// How a client finds the coordinator, and how it works in the background.
+/// Options for connecting to the coordinator and for the client's background work.
 struct VOW_EXPORT client_options {
-  /// Addresses of the cluster's members, "host:port". Through any of them, the client finds the others.
+  /// Addresses ("host:port") of cluster members. The client discovers the leader through any of them.
   std::vector<std::string> coordinators{"127.0.0.1:7400"};
-  /// The name that `vow participants` shows. Empty: the program's name, its process id and its host.
+  /// The process name shown by `vow participants`. Defaults to the program name, process id and host.
   std::string process;
-  /// Threads for each resource that end branches when the coordinator says so.
+  /// The number of threads per resource that execute the coordinator's commands.
   std::uint32_t workers = 4;
-  /// How long one call to the coordinator may take before it is repeated, perhaps at another member.
+  /// The timeout for one request to the coordinator, after which it is retried, possibly on another member.
   std::chrono::milliseconds call_timeout{2'000};
-  /// How often each resource is searched for branches that were left prepared.
+  /// The interval between recovery scans of each resource for orphaned prepared branches.
   std::chrono::milliseconds recovery_interval{5'000};
-  /// Prepared branches younger than this are left to the process that prepared them.
+  /// The minimum age of a prepared branch before recovery takes it over from the process that prepared it.
   std::chrono::milliseconds recovery_age{3'000};
-  /// The process loses its named locks if it has not reached the cluster for so long: 100 ms to 10 minutes. If it dies,
-  /// others wait for them a tenth longer than this.
+  /// The TTL of the lease for named locks, from 100 ms to 10 minutes. The process loses its locks if it
+  /// cannot reach the cluster for this long. If it dies, its locks are released after 1.1 times the TTL.
   std::chrono::milliseconds lease{10'000};
   log_handler log;
-  /// Only vow::testing sets this. Given `process`, it makes the probe by which a test controls the client.
+  /// Set only by vow::testing. Creates the probe through which a test controls the client.
   /// @private
   std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe;
 
-  /// Takes VOW_ENDPOINTS ("a,b:7400,vow://c:7400") and VOW_PROCESS from the environment, where they are set.
+  /// Returns the defaults, overridden by the environment variables VOW_ENDPOINTS ("a,b:7400,vow://c:7400")
+  /// and VOW_PROCESS.
   [[nodiscard]] static client_options from_env();
 };
 
-/// How one transaction runs.
+/// Options for one transaction.
 struct run_options {
-  /// The time that each attempt has, from its beginning to its commit.
+  /// The time limit for each attempt, from begin to commit.
   std::chrono::milliseconds timeout{60'000};
   vow::retry retry{};
-  /// If the answer to the commit is lost, the client asks for the outcome until this long after the timeout.
-  /// Then it throws outcome_unknown.
+  /// How long after `timeout` the client keeps querying the outcome if the commit response is lost. It then
+  /// throws outcome_unknown.
   std::chrono::milliseconds outcome_timeout{30'000};
-  /// How long to wait, after the transaction is committed, until branches in other processes have ended too.
+  /// How long a successful commit waits for the branches in other processes to finish.
   std::chrono::milliseconds completion_timeout{5'000};
   std::stop_token stop{};
-  /// Only serve() uses this. If true, all calls of the transaction that this process serves work in the same
-  /// branches and see each other's changes. The branches are prepared when the transaction commits, which
-  /// costs one more round trip. All these calls must come to this process. If false, two calls that touch the
-  /// same rows wait for each other until one of them gives up.
+  /// Applies to serve() only. If true, all calls of a transaction that this process serves use the same
+  /// branches and see each other's changes. The branches are prepared at commit time, which costs an extra
+  /// round trip, and all those calls must be routed to this process. If false, two calls that modify the same
+  /// rows block each other until one times out.
   bool share = false;
 };
 
-/// What try_run() returns: a value or the error.
+/// The result of try_run(): a value or an error.
 template <class T>
 class result {
  public:
@@ -111,21 +112,22 @@ class result {
   std::variant<value_type, vow::error> is_;
 };
 
-/// Thread-safe. The constructor starts threads, so after fork() the child must make a client of its own.
+/// A connection to a cluster. Thread-safe. The client runs background threads, so a child process must create
+/// its own after fork().
 class VOW_EXPORT client {
  public:
   /// Starts the client's background threads.
   explicit client(client_options options = client_options::from_env());
-  /// Waits until its threads have finished their current work. Prepared branches stay prepared; the next
-  /// client that serves their resource ends them.
+  /// Waits for the background threads to finish their current work. Prepared branches remain prepared until
+  /// the next client that serves their resource recovers them.
   ~client();
   client(const client&) = delete;
   client& operator=(const client&) = delete;
 
-  /// Runs `body` in a transaction and commits it. `body` gets a tx&; its result is returned once the
-  /// transaction is committed. If `body` throws, the transaction is rolled back and the exception is passed
-  /// on. If the rollback is certain and a new transaction may succeed, `body` runs again in a new one (see
-  /// retry). After the last attempt, that is a retryable vow::rolled_back, whatever the driver threw.
+  /// Runs `body(tx&)` in a transaction, commits it, and returns the result of `body`. If `body` throws, rolls
+  /// back and rethrows. After a definite rollback with a transient cause, runs `body` again in a new
+  /// transaction (see retry). If the last attempt fails in that way, throws a retryable vow::rolled_back
+  /// instead of the driver's exception.
   template <class Body>
   auto run(std::string_view name, const run_options& options, Body&& body)
       -> std::invoke_result_t<Body&, tx&> {
@@ -143,7 +145,7 @@ class VOW_EXPORT client {
   auto run(std::string_view name, Body&& body) {
     return run(name, run_options{}, std::forward<Body>(body));
   }
-  /// As run(), but returns a vow::error instead of throwing it. Other exceptions of `body` are passed on.
+  /// Same as run(), but returns a vow::error instead of throwing it. Other exceptions from `body` propagate.
   template <class Body>
   auto try_run(std::string_view name, const run_options& options, Body&& body)
       -> result<std::invoke_result_t<Body&, tx&>> {
@@ -159,53 +161,60 @@ class VOW_EXPORT client {
     }
   }
 
-  /// Begins a transaction, for programs whose work is not one function, such as those that react to events.
-  /// One of the functions below ends it. If its last copy is dropped before that, the transaction is rolled
-  /// back in the background.
+  /// Begins a transaction explicitly, for work that does not fit in one function, such as event-driven code.
+  /// Finish it with commit(), commit_async() or rollback(). If its last copy is destroyed first, the
+  /// transaction is rolled back in the background.
   [[nodiscard]] tx begin(std::string_view name, const run_options& options = run_options{});
-  /// These throw as run() does. Afterwards the transaction is over, whatever the outcome is.
+  /// Commits a transaction from begin(). Throws the same errors as run(). The transaction cannot be used
+  /// afterwards, regardless of the outcome.
   void commit(tx& of);
   /// Rolls back a transaction from begin(); see commit().
   void rollback(tx& of);
-  /// As commit(), but on a thread of the client. There `done` is called once, with null or with the exception
-  /// that commit() would have thrown. `done` must not throw.
+  /// Runs commit() on a client thread, then calls `callback` there once, with null on success or the
+  /// exception on failure. `callback` must not throw.
   void commit_async(tx of, std::function<void(std::exception_ptr problem)> done);
 
-  /// As run(), but on a thread of the client; up to 64 run at the same time. There `done` is called once, with null once the
-  /// transaction is committed, or with the exception that run() would have thrown. `done` must not throw, and must have
-  /// been called before a resource that `body` uses is destroyed.
+  /// Executes run() on a client thread, then calls `callback` there once, with null on success or the
+  /// exception on failure. Up to 64 transactions run concurrently. `callback` must not throw, and the
+  /// resources that `body` uses must exist until it has been called.
   void run_async(std::string name, std::function<void(tx&)> body,
                  std::function<void(std::exception_ptr problem)> done, run_options options = run_options{});
 
-  /// Runs `body` as a saga of that name (1 to 64 letters, digits, '-' and '_'): see saga.h. Returns its id once all of its steps are
-  /// done, for good. If `body` throws, or a step cannot be done, what was done is undone in the background, and the exception is
-  /// passed on.
+  /// Runs `body` as a saga (see saga.h) and returns the saga's id once it has completed. `name` consists of 1
+  /// to 64 letters, digits, '-' and '_'. If `body` throws or a step fails permanently, the completed steps
+  /// are compensated in the background and the exception propagates.
   std::string saga(std::string_view name, const std::function<void(vow::saga&)>& body) {
     return saga(name, saga_options{}, body);
   }
   /// Same as saga(), with options.
   std::string saga(std::string_view name, const saga_options& options,
                    const std::function<void(vow::saga&)>& body);
-  /// Waits until a saga of either kind has ended, and says what became of it. After `timeout`: how far it is.
+  /// Waits for a saga from saga() or tx::then() to finish and returns its state. After `timeout`, returns the
+  /// current state.
   [[nodiscard]] saga_end wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
                                        std::stop_token stop = {});
 
-  /// Waits for a named lock (lock.h), first come, first served. The name has 1 to 200 bytes, and no control characters. Throws
-  /// lock_timeout, deadlock or unavailable. It is not re-entrant: a second request waits for the first, also in one process.
+  /// Acquires a named lock (see lock.h). Waiters are served in FIFO order. `name` has 1 to 200 bytes and no
+  /// control characters. Locks are not reentrant: a second request waits for the first, even in the same
+  /// process. Throws lock_timeout, deadlock or unavailable.
   [[nodiscard]] vow::lock lock(std::string_view name, const lock_options& options = lock_options{});
-  /// Likewise, but returns none if others are in the way. It only waits for a coordinator to answer.
+  /// Same as lock(), but returns nullopt instead of waiting for other holders. It still waits for the
+  /// coordinator's response.
   [[nodiscard]] std::optional<vow::lock> try_lock(std::string_view name,
                                                   const lock_options& options = lock_options{});
 
-  /// For a service that was called within a transaction. Runs `body` as part of that transaction, prepares its
-  /// work and votes for it. The response to the caller must contain the reply's headers, and the string that
-  /// `body` returned, if it returns one. A repeated request gets the result of the first one, without running
-  /// `body` again. For that, strings of up to 64 KiB are kept. If the string was longer, or in another
-  /// process, the repeated request is refused, and the caller may try again in a new transaction. If `body`
-  /// throws, its work is rolled back and the exception is passed on. An exception that may not happen again (a
-  /// deadlock) is thrown as a retryable rolled_back.
-  /// Of the run_options, only `stop`, `share` and `timeout` are used. `timeout` limits the search for a
-  /// coordinator; the deadline is that of the transaction.
+  /// Serves a request that is part of a caller's transaction: runs `body`, prepares its branches and votes.
+  /// The response to the caller must contain the reply's headers and the string that `body` returned, if any.
+  ///
+  /// A duplicate request receives the first result, and `body` does not run again. Results of up to 64 KiB
+  /// are cached for this purpose. If the result was larger, or another process served the first request, the
+  /// duplicate is rejected and the caller may retry in a new transaction.
+  ///
+  /// If `body` throws, its work is rolled back and the exception propagates. A transient failure, such as a
+  /// deadlock, is thrown as a retryable rolled_back.
+  ///
+  /// Only `stop`, `share` and `timeout` of `options` apply. `timeout` limits the wait for a coordinator; the
+  /// work itself is bound by the transaction's deadline.
   template <class Body>
   [[nodiscard]] reply serve(std::string_view name, const headers& request, Body&& body,
                             const run_options& options = run_options{}) {
@@ -221,7 +230,7 @@ class VOW_EXPORT client {
     }
   }
 
-  /// Returns the outcome of a transaction. Asks until it is final; after `timeout`, returns `unknown`.
+  /// Waits for the final outcome of a transaction. Returns `unknown` after `timeout`.
   [[nodiscard]] vow::outcome wait(const std::string& xid, std::chrono::milliseconds timeout,
                                   std::stop_token stop = {});
 

@@ -1,11 +1,11 @@
 /// @file
-/// Whether a resource's database can keep branches prepared, and how to correct it if not.
+/// Diagnostics that check whether a resource's database is configured for Vow and suggest fixes.
 ///
 /// @code
-/// std::cerr << vow::to_text(vow::doctor(orders));
+/// std::cerr << vow::to_string(vow::doctor(orders));
 /// @endcode
 ///
-/// It changes nothing. `vow doctor --db ...` says the same of a database that no program serves.
+/// The checks are read-only. `vow doctor --db ...` runs them without an application.
 #pragma once
 
 #include <cstdint>
@@ -19,30 +19,30 @@ namespace vow {
 
 class resource;
 
-/// How serious a finding is.
+/// The severity of a finding.
 enum class severity : std::uint8_t {
-  blocks,  ///< a vote would be worth nothing, or no branch could work
-  warns,   ///< it works, and something may be lost, refused or slow
-  tells,   ///< worth knowing
+  blocks,  ///< branches cannot run, or their votes would not be durable
+  warns,   ///< branches run, but data loss, rejections or delays are possible
+  tells,   ///< informational
 };
 /// Returns the name of the severity.
 [[nodiscard]] VOW_EXPORT std::string_view name(severity of);
 
-/// One thing that was found.
+/// The result of one diagnostic check.
 struct VOW_EXPORT finding {
   severity how = severity::tells;
-  std::string code;    ///< "VOW-5114": `vow explain` says more
-  std::string what;    ///< what was found
-  std::string remedy;  ///< what to do, with the exact statement where there is one
+  std::string code;    ///< a code for `vow explain`, such as "VOW-5114"
+  std::string what;    ///< a description of the problem
+  std::string remedy;  ///< the fix, with the exact statement if there is one
 
   /// Compares all fields.
   bool operator==(const finding&) const = default;
 };
 
-/// The findings about the resource's database, as it is now. Throws if the database cannot be asked.
+/// Checks the resource's database and returns the findings. Throws if the database cannot be queried.
 [[nodiscard]] VOW_EXPORT std::vector<finding> doctor(resource& of);
 
-/// Two lines for each finding, the most serious first. Without findings, it says that all is well.
+/// Formats the findings in two lines each, the most severe first. If there are none, the text says so.
 [[nodiscard]] VOW_EXPORT std::string to_text(std::vector<finding> found);
 
 }  // namespace vow

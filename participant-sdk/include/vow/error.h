@@ -1,14 +1,14 @@
 /// @file
-/// One family of errors. Each says what failed, where, why and what to do next, under a code that never
-/// changes: `vow explain VOW-2103` says more.
+/// The SDK's exceptions. Each has a stable code, a message and a remedy. `vow explain VOW-2103` describes a
+/// code in detail.
 ///
 /// @verbatim
-/// error                whatever else; its outcome() says what became of the transaction
-/// ├─ rolled_back       certain: nothing of the transaction is left, or will be
-/// │  └─ conflict       because another one has changed a row that it relied on
-/// ├─ outcome_unknown   it may be committed. Never tried again blindly: ask client::wait(xid)
-/// ├─ unavailable       no coordinator answers, and the transaction had not begun
-/// └─ misuse            the program has to be corrected
+/// error                any other failure; outcome() gives the transaction's outcome
+/// ├─ rolled_back       the transaction is definitely rolled back
+/// │  └─ conflict       another transaction changed a row that this one depends on
+/// ├─ outcome_unknown   the transaction may have committed; call client::wait(xid) before retrying
+/// ├─ unavailable       no coordinator is reachable, and the transaction has not begun
+/// └─ misuse            a bug or misconfiguration in the application
 /// @endverbatim
 #pragma once
 
@@ -24,57 +24,57 @@ namespace vow {
 /// Base class of the SDK's errors; see error.h for the hierarchy.
 class VOW_EXPORT error : public std::runtime_error {
  public:
-  /// What an error is made of, and what() says.
+  /// The fields from which what() is formatted.
   struct facts {
     std::string code;  ///< "VOW-2103"
-    std::string what;  ///< what failed, where and why
-    std::string hint;  ///< what to do next
-    std::string xid;   ///< the transaction; empty if there is none
+    std::string what;  ///< the failed operation and its cause
+    std::string hint;  ///< the suggested fix
+    std::string xid;   ///< the transaction id, or empty
     bool retryable = false;
     vow::outcome outcome = vow::outcome::rolled_back;
   };
   /// Constructs the error and formats its what() message.
   explicit error(facts about);
 
-  /// See facts.
+  /// Returns the error code, such as "VOW-2103".
   [[nodiscard]] const std::string& code() const noexcept { return facts_->code; }
   /// Returns the suggested remedy.
   [[nodiscard]] const std::string& hint() const noexcept { return facts_->hint; }
   /// Returns the transaction id, or an empty string if there is none.
   [[nodiscard]] const std::string& xid() const noexcept { return facts_->xid; }
-  /// The same work may succeed, in a new transaction.
+  /// Returns whether the same work may succeed in a new transaction.
   [[nodiscard]] bool retryable() const noexcept { return facts_->retryable; }
-  /// What is certain about the transaction, or about the branch that the error concerns.
+  /// Returns the outcome of the transaction, or of the branch that the error concerns.
   [[nodiscard]] vow::outcome outcome() const noexcept { return facts_->outcome; }
-  /// All that what() is made of.
+  /// Returns all fields of the error.
   [[nodiscard]] const facts& about() const noexcept { return *facts_; }
 
  private:
-  std::shared_ptr<const facts> facts_;  // errors are copied as they are thrown
+  std::shared_ptr<const facts> facts_;  // shared, because exceptions are copied when thrown
 };
 
-/// The transaction is certainly rolled back: nothing of it is left, or will be.
+/// The transaction is definitely rolled back, and none of its changes will persist.
 class VOW_EXPORT rolled_back : public error {
   using error::error;
 };
 
-/// Another transaction has changed a row that this one relied on (resource.h). run() begins again with what is there
-/// now.
+/// Another transaction changed a row that this one depends on (see resource.h). client::run() retries with
+/// the current data.
 class VOW_EXPORT conflict : public rolled_back {
   using rolled_back::rolled_back;
 };
 
-/// The transaction may be committed or not. client::wait(xid()) finds out.
+/// The transaction may or may not have committed. Call client::wait(xid()) to get the outcome.
 class VOW_EXPORT outcome_unknown : public error {
   using error::error;
 };
 
-/// No coordinator was found in time, or the stop token requested a stop before. Nothing has begun.
+/// No coordinator was reached before the timeout or a stop request. The transaction has not begun.
 class VOW_EXPORT unavailable : public error {
   using error::error;
 };
 
-/// The program is wrong, or its database is not set up correctly.
+/// The application uses the SDK incorrectly, or its database is misconfigured.
 class VOW_EXPORT misuse : public error {
   using error::error;
 };

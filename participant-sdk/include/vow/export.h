@@ -1,5 +1,5 @@
 /// @file
-/// Marks what the shared library exports: the public interface, and nothing of what it is made with.
+/// The macro that exports the public API from the shared library. All other symbols are hidden.
 #pragma once
 
 #if defined(__GNUC__)

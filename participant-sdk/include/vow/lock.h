@@ -1,16 +1,16 @@
 /// @file
-/// A named lock, for what is not a row: a job that must run once, a leader among workers.
+/// Named distributed locks, for example to run a job only once or to elect a leader among workers.
 ///
 /// @code
 /// vow::lock account = client.lock("account/42", {.wait = 2s});
 /// client.run("close", [&](vow::tx& tx) {
-///   bank.fence(tx, account);  // first: the database refuses a holder that has been replaced
+///   bank.fence(tx, account);  // call first: rejects a stale lock holder
 ///   ...
 /// });
 /// @endcode
 ///
-/// A process holds its locks under a lease, which the client renews in the background. If the process is cut off or stands
-/// still for longer than that, its locks go to others. See docs/guide/locks.md.
+/// A process holds its locks under a lease that the client renews in the background. If the process is
+/// partitioned or paused for longer than the lease's TTL, it loses its locks. See docs/guide/locks.md.
 #pragma once
 
 #include <chrono>
@@ -30,45 +30,50 @@ namespace sdk {
 struct HeldLock;
 }
 
-/// How a lock is asked for.
+/// Options for acquiring a lock.
 struct lock_options {
-  /// How long to wait for it. milliseconds::max(): for ever.
+  /// The maximum time to wait. milliseconds::max() waits indefinitely.
   std::chrono::milliseconds wait{60'000};
-  /// Others who ask for it shared may hold it at the same time.
+  /// If true, acquires the lock in shared mode, which allows other shared holders.
   bool shared = false;
-  /// Who in this process wants it (up to 128 bytes), and for what (256). `vow lock list` shows both, and so do the errors of
-  /// those who wait in vain.
+  /// Labels for the holder (up to 128 bytes) and the purpose (up to 256 bytes). Both appear in `vow lock
+  /// list` and in the timeout errors of other waiters.
   std::string owner{};
   std::string note{};
-  /// Up to 32 locks that the caller keeps while it waits. Then a deadlock is refused at once instead of being waited out.
+  /// Up to 32 locks that the caller holds while waiting. Listing them lets the coordinator report a deadlock
+  /// immediately.
   std::vector<const vow::lock*> holding{};
   std::stop_token stop{};
 };
 
-/// Holds a lock until it is destroyed, which must be before its client is. Its const functions are thread-safe.
+/// An RAII handle to a named lock. It must be destroyed before its client. Its const methods are thread-safe.
 class VOW_EXPORT lock {
  public:
   /// @private
   explicit lock(std::unique_ptr<sdk::HeldLock> held);
-  /// A lock that was moved from may only be destroyed or assigned to.
+  /// Takes over `other`, which may then only be destroyed or assigned to.
   lock(lock&& other) noexcept;
   /// Releases the current lock and takes over `other`.
   lock& operator=(lock&& other) noexcept;
-  /// Releases it.
+  /// Releases the lock.
   ~lock();
 
-  /// As it was asked for.
+  /// Returns the name of the lock.
   [[nodiscard]] const std::string& name() const;
-  /// The fencing token: higher than those of all who held this name before. Those who share a lock have the same one.
+  /// Returns the fencing token, which is greater than that of every previous holder. Shared holders have the
+  /// same token.
   [[nodiscard]] std::uint64_t token() const;
-  /// A stop is requested when the lock may be lost, before anybody else can hold it, as far as this process's clock can
-  /// tell; and when it is released. Callbacks run on a thread of the client, and must not block.
+  /// Returns a token that is signaled when the lock is released or may be lost. By this process's clock, that
+  /// happens before another process can acquire the lock. Stop callbacks run on a client thread and must not
+  /// block.
   [[nodiscard]] std::stop_token lost() const;
-  /// Whether it is neither lost nor released. This reads the clock, so it is right also just after the process stood still.
+  /// Returns whether the lock is neither lost nor released. It reads the clock, so it is accurate even right
+  /// after a process pause.
   [[nodiscard]] bool is_held() const;
-  /// For how long it stays so if no renewal is answered any more; 0 if it is not held.
+  /// Returns how long the lock remains held without another lease renewal, or 0 if it is not held.
   [[nodiscard]] std::chrono::milliseconds time_left() const;
-  /// Waits for the coordinator for about client_options::call_timeout. After that the client goes on trying in the background.
+  /// Releases the lock. Blocks for up to about client_options::call_timeout, then keeps retrying in the
+  /// background.
   void release() noexcept;
 
   /// @private
@@ -78,17 +83,18 @@ class VOW_EXPORT lock {
   std::unique_ptr<sdk::HeldLock> held_;
 };
 
-/// Others held the lock for all the time that there was. It names one of them.
+/// The lock was not granted in time. The message names one of its holders.
 class VOW_EXPORT lock_timeout : public error {
   using error::error;
 };
 
-/// The caller would wait for itself. It names the locks of the cycle. In client::run(), the transaction begins again.
+/// Waiting for the lock would deadlock. The message lists the locks in the cycle. client::run() retries the
+/// transaction.
 class VOW_EXPORT deadlock : public error {
   using error::error;
 };
 
-/// resource::fence() has found that the lock is no longer the caller's. The transaction is not tried again.
+/// resource::fence() found that the caller no longer holds the lock. The transaction is not retried.
 class VOW_EXPORT lock_lost : public rolled_back {
   using rolled_back::rolled_back;
 };

@@ -1,5 +1,5 @@
 /// @file
-/// How the SDK reports what happens while it works. It writes no log by itself.
+/// The logging callback. The SDK logs nothing unless client_options::log is set.
 #pragma once
 
 #include <cstdint>
@@ -10,12 +10,14 @@
 
 namespace vow {
 
-/// `warning`: the SDK tries again by itself. `error`: a person should look at it.
+/// The severity of a log message. The SDK retries automatically after a `warning`; an `error` needs an
+/// operator.
 enum class log_level : std::uint8_t { debug, info, warning, error };
 /// Returns the name of the level.
 [[nodiscard]] VOW_EXPORT std::string_view name(log_level level);
 
-/// Called on any thread, also on several at once. It may not throw, nor call the SDK.
+/// A callback for log messages. It may be called concurrently from any thread, and must not throw or call the
+/// SDK.
 using log_handler = std::function<void(log_level level, std::string_view message)>;
 
 }  // namespace vow

@@ -1,5 +1,5 @@
 /// @file
-/// What is known about the outcome of a transaction.
+/// Transaction outcomes and branch modes.
 #pragma once
 
 #include <cstdint>
@@ -11,19 +11,19 @@ namespace vow {
 
 /// The outcome of a transaction, as far as it is known.
 enum class outcome : std::uint8_t {
-  /// It is committed everywhere, or will be: nothing can change that any more.
+  /// All participants have committed or will commit. This outcome is final.
   committed,
-  /// It is rolled back everywhere, or will be: likewise.
+  /// All participants have rolled back or will roll back. This outcome is final.
   rolled_back,
-  /// The outcome is not known here yet. client::wait() finds out.
+  /// This process does not know the outcome yet. Call client::wait() to get it.
   unknown,
 };
 /// Returns the name of the outcome.
 [[nodiscard]] VOW_EXPORT std::string_view name(outcome of);
 
-/// How a branch is prepared.
+/// The mechanism that prepares a branch.
 enum class mode : std::uint8_t {
-  xa,  ///< by the database's own prepared transaction
+  xa,  ///< the database's native prepared transactions
 };
 
 }  // namespace vow

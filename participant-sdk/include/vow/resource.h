@@ -1,5 +1,5 @@
 /// @file
-/// A named database or service that this process serves. The coordinator may ask it to end branches.
+/// Resources: the named databases and services whose branches this process runs and finishes.
 #pragma once
 
 #include <atomic>
@@ -31,12 +31,12 @@ enum class Runs : std::uint8_t;
 class transaction;
 }  // namespace sdk
 
-/// Where rows are asked for: in a transaction, or in a step of a tcc action, which is told its branch_info.
+/// The scope of a row operation: a transaction, or an action's callback identified by its branch_info.
 class VOW_EXPORT row_scope {
  public:
-  /// In a transaction.
+  /// Constructs the scope of a transaction.
   row_scope(tx& of);
-  /// In a step.
+  /// Constructs the scope of an action's callback.
   row_scope(const branch_info& of) : step_(&of) {}
 
  private:
@@ -45,66 +45,73 @@ class VOW_EXPORT row_scope {
   const branch_info* step_ = nullptr;
 };
 
-/// Thread-safe. It must be destroyed before its client, and after all transactions that use it.
+/// A named database or service. Thread-safe. It must be destroyed after the transactions that use it and
+/// before its client.
 class VOW_EXPORT resource {
  public:
-  /// `name` has at most 64 characters. All processes that serve the resource use the same name.
+  /// Registers a database. `name` has 1 to 64 characters and must be the same in all processes that serve the
+  /// resource.
   resource(client& of, std::string name, std::unique_ptr<database> in);
-  /// A service without a database: no transaction works in it, but it may do steps of sagas.
+  /// Registers a service without a database. It can run saga steps but cannot be enlisted in transactions.
   resource(client& of, const std::string& name);
-  /// Waits until the client no longer uses it.
+  /// Unregisters the resource and waits until the client no longer uses it.
   virtual ~resource();
   resource(const resource&) = delete;
   resource& operator=(const resource&) = delete;
 
-  /// As it was given.
+  /// Returns the name of the resource.
   [[nodiscard]] const std::string& name() const { return name_; }
 
-  /// The branch of this resource in `of`. The first call begins it.
+  /// Returns this resource's branch of `txn`. The first call begins the branch.
   [[nodiscard]] branch& branch_in(tx& of);
 
-  // Rows: `key` names one row of `table`. Work in the database itself needs none of this; it is for what happens between
-  // reading a row and writing it. All of them throw conflict, or a retryable rolled_back if others hold the row for too
-  // long. After that the transaction can only be rolled back. The locks of a step end with it.
+  // The row operations below protect read-modify-write sequences; single SQL statements do not need them.
+  // `key` identifies one row of `table`. They throw conflict, or a retryable rolled_back on a lock timeout,
+  // after which the transaction can only be rolled back. Locks taken in an action's callback are released
+  // with its local transaction.
 
-  /// Locks a row for writing, until the transaction has ended. False: there is none.
+  /// Locks a row exclusively until the transaction finishes. Returns false if the row does not exist.
   [[nodiscard]] bool lock(row_scope in, const std::string& table, const row_key& key);
-  /// Locks several, in an order that is the same for all who lock them, so that no two wait for each other. Returns how
-  /// many there are.
+  /// Locks several rows in key order, which prevents deadlocks between callers. Returns the number of rows
+  /// that exist.
   std::size_t lock_all(row_scope in, const std::string& table, std::vector<row_key> keys);
-  /// For a row that was read without a lock, and is not written: the transaction commits only if its version is still
-  /// the one that was read. This is checked, and the row is locked, when the work is done; in a step, at once.
+  /// Makes the commit depend on a row that was read without a lock and is not written: the row must still
+  /// have `version`. The row is checked and locked just before prepare, or immediately in an action's
+  /// callback.
   void expect(row_scope in, const std::string& table, const row_key& key, const column_value& version);
-  /// For a row that is written: throws conflict unless its version, a number, is still the one that was read, and adds 1 to
-  /// it.
+  /// Increments the integer version of a row that the caller writes. Throws conflict if the row no longer has
+  /// `version`.
   void advance(row_scope in, const std::string& table, const row_key& key, const column_value& version);
 
-  /// Has the database check a named lock: throws lock_lost if a later holder has fenced here, and keeps later holders waiting
-  /// in their own fence() until this transaction has ended. Call it before the first read, in each database that the lock
-  /// protects. The first call makes the table vow_fence, if it is not there.
+  /// Checks a named lock's fencing token in the database. Throws lock_lost if a later holder has already
+  /// fenced this database; otherwise blocks later holders in fence() until this transaction finishes. Call it
+  /// before the first read in each database that the lock protects. The first call creates the table
+  /// vow_fence if necessary.
   void fence(tx& in, const vow::lock& held);
-  /// Likewise, for a service that was sent the name and the token by the holder.
+  /// Same as above, for a service that received the lock's name and token from the holder.
   void fence(tx& in, const std::string& lock_name, std::uint64_t token);
 
-  /// Adds an action with effects outside of the database, which only keeps the action's record. Add it before
-  /// the work begins. Throws misuse if the database keeps no records.
+  /// Registers an action with effects outside the database, which stores only the action's state. Call it at
+  /// startup. Throws misuse if the database does not support actions.
   [[nodiscard]] action hooks(std::string name, hook prepare, hook commit, hook rollback);
 
-  // Each of these adds a step of sagas, which call it "<name of the resource>/<of_name>". Without `undo`, no saga may take it
-  // before its pivot, unless the saga says that the step has no effect. resource_of has a third kind, in the database alone.
+  // The functions below register a saga step as "<resource name>/<step_name>". A step without `compensate`
+  // may precede the pivot only if the saga declares that it has no effect. basic_resource adds a third kind
+  // of step, which runs in one database.
 
-  /// Its effects are outside of all databases. So it may run more than once, also after it was undone: make it, and `undo`,
-  /// idempotent by branch_info::id(). If a saga turns back before it has heard of the step's end, `undo` finds nothing in
-  /// `bytes`. The step and `undo` get the same id: add a suffix for `undo` before using it as another service's idempotency key.
+  /// Registers a saga step with effects outside any database. `execute` may run more than once, even after
+  /// compensation, so make both callbacks idempotent by branch_info::id(). Both get the same id, so add a
+  /// suffix in `compensate` before using it as another service's idempotency key. If the saga is aborted
+  /// before the step's result is known, `compensate` receives an empty `payload`.
   void saga_step(std::string of_name, hook work, hook undo = {});
   using transaction_step = std::function<void(tx& in, const branch_info& about, std::string& bytes)>;
-  /// It is a whole transaction, in as many databases and services as it needs, and so is `undo`. They may be tried several
-  /// times, but each is committed once. What follows them begins when all databases have committed.
-  /// Add it to the resource that is destroyed first of those that it uses: that waits until the work has ended.
+  /// Registers a saga step whose callbacks each run as a distributed transaction. Each may be attempted
+  /// several times but commits only once. The next step starts after all databases have committed. Register
+  /// it on whichever of its resources is destroyed first, because that destructor waits for the running step.
   void saga_transaction(std::string of_name, transaction_step work, transaction_step undo = {});
 
  protected:
-  /// As hooks(), but for a tcc action. Each function is also given what the program works with.
+  /// A type-erased action callback. `handle` points to the database driver's handle.
   using raw_step = std::function<void(void* handle, const branch_info&, std::string& bytes)>;
   /// Registers a TCC action.
   [[nodiscard]] action tcc_of(std::string name, raw_step attempt, raw_step confirm, raw_step cancel);
@@ -127,30 +134,30 @@ class VOW_EXPORT resource {
   const std::string name_;
   std::shared_ptr<database> database_;
   std::mutex fence_mutex_;
-  std::string fence_table_;  // guarded by it; empty before the first fence
+  std::string fence_table_;  // guarded by fence_mutex_; empty until the first fence()
   std::once_flag first_action_;
   std::shared_ptr<sdk::Actions> actions_;
   std::atomic<bool> has_actions_{false};
 };
 
-/// A resource whose programs work with `Handle`, which is their driver's own: pqxx::dbtransaction&, MYSQL* or
-/// sqlite3*.
+/// A resource that exposes its driver's native `Handle`: pqxx::dbtransaction&, MYSQL* or sqlite3*.
 template <class Handle>
 class resource_of : public resource {
  public:
   using resource::resource;
 
-  /// The database, as this transaction sees it. Valid until the transaction's function returns; each call returns
-  /// the same.
+  /// Enlists the database in `txn` and returns the branch's handle. Repeated calls return the same handle,
+  /// which is valid until the transaction's body returns.
   [[nodiscard]] Handle enlist(tx& in) { return handle_of(branch_in(in).handle()); }
 
   using step = std::function<void(Handle db, const branch_info& about, std::string& bytes)>;
-  /// Adds an action of the program in this database: see action.h. Add it before the work begins.
+  /// Registers a TCC action in this database (see action.h). Call it at startup.
   [[nodiscard]] action tcc(std::string of_name, step attempt, step confirm, step cancel) {
     return tcc_of(std::move(of_name), erased(std::move(attempt)), erased(std::move(confirm)),
                   erased(std::move(cancel)));
   }
-  /// Adds a step of sagas that works in this database, in one local transaction with its record: it takes effect once.
+  /// Registers a saga step that runs in this database. It commits in one local transaction with its barrier
+  /// row, so it takes effect exactly once.
   void saga_step(std::string of_name, step work, step undo = {}) {
     saga_step_of(std::move(of_name), erased(std::move(work)), erased(std::move(undo)));
   }

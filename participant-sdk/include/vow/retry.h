@@ -1,5 +1,5 @@
 /// @file
-/// How often run() repeats its body after a rollback that is certain, and how long it waits in between.
+/// The policy by which client::run() retries after a definite rollback.
 #pragma once
 
 #include <chrono>
@@ -9,14 +9,14 @@ namespace vow {
 
 /// A retry policy with exponential backoff.
 struct retry {
-  /// In all. By default they last for some seconds: long enough for a database that is started again.
+  /// The total number of attempts. The default spans several seconds, enough for a database restart.
   std::uint32_t attempts = 12;
   std::chrono::milliseconds first_wait{10};
   std::chrono::milliseconds longest_wait{2'000};
 
-  /// The body runs once.
+  /// Returns a policy with a single attempt.
   [[nodiscard]] static constexpr retry never() { return {.attempts = 1}; }
-  /// Each wait is twice as long as the one before; a random part of it, half at least, is waited.
+  /// Returns a policy whose backoff doubles after each attempt. Jitter shortens each delay by up to half.
   [[nodiscard]] static constexpr retry exponential(
       std::uint32_t attempts, std::chrono::milliseconds first_wait = std::chrono::milliseconds(20),
       std::chrono::milliseconds longest_wait = std::chrono::milliseconds(2'000)) {

@@ -1,5 +1,5 @@
 /// @file
-/// How a row is named, for the locks and checks of resource.h: by its table, and by what the columns of its key hold.
+/// Row keys and row operations for the locks and version checks in resource.h.
 #pragma once
 
 #include <compare>
@@ -11,10 +11,11 @@
 
 namespace vow {
 
-/// A number or a text. The database compares a text with columns of any type, such as "2026-01-31 12:00" with a time.
+/// An integer or a string. The database converts a string to the column's type, such as "2026-01-31 12:00" to
+/// a timestamp.
 class column_value {
  public:
-  /// Whichever it is given.
+  /// Constructs a string value.
   column_value(std::string text) : text_(std::move(text)) {}
   /// Constructs a string value.
   column_value(const char* text) : text_(text) {}
@@ -22,7 +23,7 @@ class column_value {
   template <std::integral Number>
   column_value(Number number) : text_(std::to_string(number)), is_number_(true) {}
 
-  /// As a person would write it.
+  /// Returns the value as an unquoted string.
   [[nodiscard]] const std::string& text() const { return text_; }
   /// Returns whether the value is an integer.
   [[nodiscard]] bool is_number() const { return is_number_; }
@@ -34,23 +35,23 @@ class column_value {
   bool is_number_ = false;
 };
 
-/// The names of the key's columns, and what they hold: {{"shop", 3}, {"item", "tea"}}.
+/// A map from key columns to their values, such as {{"shop", 3}, {"item", "tea"}}.
 using row_key = std::map<std::string, column_value>;
 
-/// What a transaction asks of a row beside its own statements.
+/// A lock or version check on one row, which a database adapter executes.
 struct row_request {
   /// The operation on the row.
   enum class kind : std::uint8_t {
-    lock,     ///< for writing, until the transaction has ended
-    keep,     ///< as it is, until then; others may do so too
-    expect,   ///< as keep, if it has this version
-    advance,  ///< from this version to the next one
-    fence,  ///< as lock, if its token is no higher than this version, which becomes its token. A missing row is added
+    lock,     ///< takes an exclusive lock until the transaction finishes
+    keep,     ///< takes a shared lock until the transaction finishes
+    expect,   ///< takes a shared lock if the row has `version`
+    advance,  ///< increments the version if the row has `version`
+    fence,  ///< locks or inserts the row and sets its token to `version`, unless the token is greater
   };
   kind is = kind::lock;
-  std::string table;  ///< a schema may stand before it: "shop.account"
+  std::string table;  ///< may be schema-qualified, as in "shop.account"
   row_key key;
-  column_value version = 0;  ///< for the last three kinds
+  column_value version = 0;  ///< used by expect, advance and fence
   /// Returns whether the operation checks the row's version.
   [[nodiscard]] bool has_version() const { return is == kind::expect || is == kind::advance; }
 };

@@ -1,10 +1,9 @@
 /// @file
-/// The common part of helpers that call services, such as poco.h and thrift.h. You can write others with it.
+/// Building blocks for transport integrations such as poco.h and thrift.h.
 ///
-/// If the answer to a request is lost, the request may be sent again as the same call, however far the first
-/// one came: the service does the work once (client::serve()). If a service says that it did not do its work,
-/// what it did is undone with the caller's transaction. The caller has not asked for the commit yet, so the
-/// rollback is certain.
+/// If a response is lost, the request can safely be retried as the same call, because client::serve()
+/// deduplicates it. If a service reports a failure, its work is rolled back with the caller's transaction.
+/// That rollback is definite, because the caller has not requested the commit yet.
 #pragma once
 
 #include <chrono>
@@ -19,21 +18,23 @@
 
 namespace vow::service {
 
-/// How often, by default, one request is sent within a transaction.
+/// The default retry policy for one request within a transaction.
 inline constexpr vow::retry sent_thrice =
     vow::retry::exponential(3, std::chrono::milliseconds(50), std::chrono::milliseconds(1'000));
 
-/// Decides how often one request is sent, and until when.
+/// The retry state of one request, limited by a policy and by the transaction's deadline.
 class VOW_EXPORT sendings {
  public:
-  /// `where` names the service in error messages: "POST http://payments:8080/pay".
+  /// Constructs the retrier. `target` identifies the service in error messages, such as "POST
+  /// http://payments:8080/pay".
   sendings(const tx& in, std::string where, const retry& how)
       : in_(in), where_(std::move(where)), how_(how) {}
 
-  /// The time until the transaction's deadline, more than zero. Throws as lost() does if it is past.
+  /// Returns the positive time until the transaction's deadline. Throws rolled_back if the deadline has
+  /// passed.
   [[nodiscard]] std::chrono::milliseconds time_left() const;
-  /// Call it when the request got no answer, for the reason `problem`. Returns when it is time to send it
-  /// again. Throws rolled_back if it may not be sent again.
+  /// Records an attempt that got no response because of `cause`, and sleeps for the backoff. Throws
+  /// rolled_back if no attempts or time remain.
   void lost(const std::string& problem);
 
  private:
@@ -45,17 +46,17 @@ class VOW_EXPORT sendings {
   std::uint32_t lost_ = 0;
 };
 
-/// What a service says when it did not do its work.
+/// The error that a service returns to its caller.
 struct statement {
-  std::string code;  ///< "VOW-5213"; empty if the answer is not one of Vow's
+  std::string code;  ///< such as "VOW-5213"; empty if the error is not from Vow
   std::string why;
   std::string hint;
-  bool retryable = false;  ///< in a new transaction
+  bool retryable = false;  ///< whether a new transaction may succeed
 };
 /// Converts an error to the form that a service sends to its caller.
 [[nodiscard]] VOW_EXPORT statement statement_of(const error& why);
 
-/// What the caller throws then.
+/// Converts a service's error response to the details of the exception that the caller throws.
 [[nodiscard]] VOW_EXPORT error::facts not_done(const tx& in, const std::string& where, const statement& said);
 
 }  // namespace vow::service

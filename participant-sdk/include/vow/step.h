@@ -1,5 +1,5 @@
 /// @file
-/// The steps that a process takes for a transaction. Tests can end the process at each of them (testing.h).
+/// The steps of the commit protocol, at which tests can inject crashes (see testing.h).
 #pragma once
 
 #include <cstdint>
@@ -11,13 +11,13 @@ namespace vow {
 
 /// A step of the commit protocol in a client process.
 enum class step : std::uint8_t {
-  enlist,       ///< a branch begins to work
+  enlist,       ///< a branch begins
   prepare,      ///< a branch is prepared in its database
-  vote,         ///< the coordinator is told so
-  commit,       ///< the coordinator is asked to commit
-  decide,       ///< its answer arrives
+  vote,         ///< the branch's vote is sent to the coordinator
+  commit,       ///< the commit request is sent to the coordinator
+  decide,       ///< the coordinator's decision arrives
   end,          ///< a prepared branch is committed or rolled back in its database
-  acknowledge,  ///< the coordinator is told so
+  acknowledge,  ///< the finished branch is reported to the coordinator
 };
 /// Returns the name of the step.
 [[nodiscard]] VOW_EXPORT std::string_view name(step of);

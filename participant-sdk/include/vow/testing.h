@@ -1,17 +1,16 @@
 /// @file
-/// For tests of services that use the SDK: a coordinator in this process, a clock that the test moves, and
-/// faults wherever the test wants them.
+/// A test kit for services that use the SDK: an in-process coordinator, a virtual clock and fault injection.
 ///
 /// @code
 /// vow::testing::cluster cluster;
-/// shop shop(cluster.options("shop"));             // a service of yours, which makes its client of them
+/// shop shop(cluster.options("shop"));             // your service, which creates a client
 /// cluster.crash_after(vow::testing::step::prepare);
-/// EXPECT_THROW(shop.order(7), vow::testing::crashed);  // dead, as by kill -9: what is prepared stays so
-/// ... a new shop, on the same databases ...
-/// cluster.settle();                                // and what the first one left is ended
+/// EXPECT_THROW(shop.order(7), vow::testing::crashed);  // like kill -9: branches stay prepared
+/// ... start a new shop on the same databases ...
+/// cluster.settle();                                // recovers the orphaned branches
 /// @endcode
 ///
-/// The coordinator is the product's own, with its log in memory. docs/testing.md tells more.
+/// The kit runs the production coordinator with an in-memory log. See docs/testing.md.
 #pragma once
 
 #include <chrono>
@@ -30,14 +29,14 @@ namespace vow::testing {
 
 using vow::step;
 
-/// Thrown by the call in which the client reaches its planned crash, and by every later use of the client. It
-/// is no std::exception on purpose, since handlers do not run in a process that is killed.
+/// The exception thrown at an injected crash and by every later use of that client. It does not derive from
+/// std::exception, because error handlers do not run in a killed process.
 struct crashed {
   std::string process;
   step at;
 };
 
-/// What clients ask of the coordinator.
+/// A type of request from a client to the coordinator.
 enum class request : std::uint8_t {
   vote,
   commit,
@@ -51,86 +50,82 @@ enum class request : std::uint8_t {
 /// Returns the name of the request.
 [[nodiscard]] std::string_view name(request of);
 
-/// Which client and which of its steps or requests a fault hits. An empty field fits all.
+/// The selector for the client and the step or request that a fault affects. An empty field matches
+/// everything.
 struct where {
-  std::string process{};   ///< as in options()
-  std::string resource{};  ///< only for steps of a branch
-  std::uint32_t nth = 1;   ///< which of those that fit, counted from now on
+  std::string process{};   ///< the name passed to cluster::options()
+  std::string resource{};  ///< applies only to the steps of a branch
+  std::uint32_t nth = 1;   ///< triggers on the nth match from now
 };
 
-/// A branch, as the coordinator sees it.
+/// The coordinator's view of a branch.
 struct branch_seen {
   std::string resource;
-  std::string standing;  ///< "prepared", "finished" and so on
+  std::string standing;  ///< such as "prepared" or "finished"
 };
 
-/// A transaction, as the coordinator sees it.
+/// The coordinator's view of a transaction.
 struct transaction_seen {
   std::string xid;
-  std::string
-      state;  ///< "open", "preparing", "deciding", "committing", "rolling_back", "committed", "rolled_back"
+  /// "open", "preparing", "deciding", "committing", "committed", "rolling_back" or "rolled_back".
+  std::string state;
   vow::outcome outcome = vow::outcome::unknown;
   std::vector<branch_seen> branches;
 };
 
-/// settle() throws this when its patience is over. It says what is left.
+/// The exception that settle() throws on timeout. Its message lists the unfinished work.
 class unsettled : public std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// Thread-safe. Several clusters are independent of one another. Clients should end before their cluster.
+/// An in-process cluster. Thread-safe and independent of other instances. Destroy clients before their
+/// cluster.
 class cluster {
  public:
-  /// The coordinator is ready when this returns.
+  /// Starts the coordinator and waits until it is ready.
   cluster();
   ~cluster();
   cluster(const cluster&) = delete;
   cluster& operator=(const cluster&) = delete;
 
-  /// For one client; `process` names it in faults and errors.
+  /// Returns the options for a client of this cluster. `process` identifies the client in faults and errors.
   [[nodiscard]] client_options options(const std::string& process = "test") const;
 
-  // --- time
-  /// Moves the time of the coordinator and of all clients forward at once: deadlines, sessions, waits of the
-  /// SDK. Apart from that, time passes as usual. Databases, and limits on single calls, use the machine's
+  /// Advances the clock of the coordinator and all clients, which affects deadlines, sessions and the SDK's
+  /// waits. The clock also keeps running in real time. Databases and per-request timeouts use the system
   /// clock.
   void advance(std::chrono::milliseconds time);
 
-  // --- crashes of clients
-  /// The next client that reaches this step dies right before or after it, like a process that is killed. It
-  /// no longer ends branches, sends reports or answers. What it sent before still arrives, and what is
-  /// prepared stays prepared. Destroy its resources as usual before you make others for their databases.
+  /// Crashes the next client that reaches the step, just before the step. Like a killed process, the client
+  /// stops finishing branches, reporting and responding. Requests already sent still arrive, and prepared
+  /// branches stay prepared. Destroy its resources as usual before creating new ones for the same databases.
   void crash_before(step at, const where& which = {});
   /// Same as crash_before(), but after the step.
   void crash_after(step at, const where& which = {});
 
-  // --- faults of the network
-  /// drop_request() loses the next such request, drop_reply() only the answer to it. The client notices at
-  /// once, as if the connection broke, and does not know which of the two was lost.
+  /// Drops the next matching request. The client sees an immediate connection failure and cannot tell whether
+  /// the request or the response was lost.
   void drop_request(request what, const where& which = {});
   /// Drops the response to the next matching request; see drop_request().
   void drop_reply(request what, const where& which = {});
-  /// The next such request arrives only after this time.
+  /// Delays the delivery of the next matching request by `time`.
   void delay(request what, std::chrono::milliseconds time, const where& which = {});
 
-  /// Faults that were planned and have not struck.
+  /// Returns the number of injected faults that have not triggered yet.
   [[nodiscard]] std::size_t faults_left() const;
 
-  // --- the coordinator
-  /// Ends the coordinator at once, as if it were killed. What it had decided is durable; all else is lost.
+  /// Stops the coordinator as if it were killed. Only its durable state, such as its decisions, survives.
   void stop();
-  /// Starts the coordinator again. A second passes by the cluster's clock, in which clients find it.
+  /// Restarts the coordinator and advances the clock by one second, so that clients reconnect.
   void start();
   /// Calls stop(), then start().
   void restart();
 
-  // --- looking
-  /// Lets time pass until everything has ended: no transaction is unfinished, no client holds a branch, and
-  /// nothing is left prepared in a database that a living client serves. Call it when no work is running,
-  /// since deadlines pass.
+  /// Advances the clock until all transactions have finished, no client holds a branch, and no database of a
+  /// live client has a prepared branch. Call it only when no work is running, because deadlines expire.
   void settle(std::chrono::milliseconds patience = std::chrono::seconds(10));
-  /// Unfinished transactions first, then those that ended since the coordinator started, the latest first. Do
-  /// not call these while it is stopped.
+  /// Returns the unfinished transactions, then those that finished since the coordinator started, newest
+  /// first. The coordinator must be running.
   [[nodiscard]] std::vector<transaction_seen> transactions() const;
   /// Returns the outcome of a transaction. The coordinator must be running.
   [[nodiscard]] vow::outcome outcome(const std::string& xid) const;

@@ -1,5 +1,5 @@
 /// @file
-/// A transaction, as seen by the functions that work in it.
+/// The transaction handle that application code receives.
 #pragma once
 
 #include <chrono>
@@ -18,42 +18,46 @@ namespace sdk {
 class transaction;
 }
 
-/// One thread at a time works in a transaction. Only its calls to other services may be made on several threads at once,
-/// if all of them are answered before the function returns. Copies are the same transaction.
+/// A handle to a transaction; copies refer to the same transaction. Only one thread may use it at a time,
+/// except that calls to other services may run concurrently if all of them complete before the body returns.
 class VOW_EXPORT tx {
  public:
   /// @private
   explicit tx(std::shared_ptr<sdk::transaction> of) : transaction_(std::move(of)) {}
 
-  /// The transaction's id: 40 characters, the same everywhere and for ever. Whoever has it may ask for the outcome at any
-  /// time. So the coordinator decides the transaction from now on, also if one database does all of its work.
+  /// Returns the globally unique, 40-character transaction id. Because the id can be used to query the
+  /// outcome later, calling this makes the coordinator decide the transaction even if it uses only one
+  /// database.
   [[nodiscard]] const std::string& xid() const;
-  /// The time by which it must be committed. No work begins after that.
+  /// Returns the commit deadline. No new work can begin after it.
   [[nodiscard]] std::chrono::steady_clock::time_point deadline() const;
 
-  /// Work that is done when the commit begins, before anything is prepared. It may still use databases, and throw: then
-  /// the transaction is rolled back. Let it refer to the tx, and not copy it: the transaction would keep itself alive.
+  /// Registers a callback that runs when the commit begins, before any branch is prepared. It may use
+  /// databases, and may throw to roll back. Capture the tx by reference, because a copy would create a
+  /// reference cycle.
   void before_prepare(std::function<void()> work);
-  /// What this process does once the transaction is committed, or rolled back: drop what a cache holds, wake somebody.
-  /// If the process ends before that, or the outcome is unknown, nobody does it; what must happen is for actions
-  /// (action.h). It is done on the thread that commits. A called service does it on another one, when all that it has
-  /// changed has ended as the coordinator has said, and not at all if it has changed nothing. What is thrown is logged.
+  /// Registers a best-effort callback that runs after the commit, for example to invalidate a cache. It does
+  /// not run if the process exits first or the outcome is unknown; use an action (action.h) for work that
+  /// must happen. Exceptions from it are logged.
+  ///
+  /// In the initiator, the callback runs on the committing thread. In a called service, it runs on a client
+  /// thread after the service's branches have finished, and not at all if they were read-only.
   void after_commit(std::function<void()> work);
   /// Same as after_commit(), but for a rollback.
   void after_rollback(std::function<void()> work);
 
-  /// Begins a saga once this transaction is committed, and never otherwise: its list of steps, in JSON (docs/guide/sagas.md).
-  /// `input`, also JSON, is what its steps may refer to; empty: what the list has. Only where the transaction was begun. Returns the
-  /// saga's id, for client::wait_for_saga().
+  /// Starts a saga if and only if this transaction commits, and returns the saga's id for
+  /// client::wait_for_saga(). `saga` is the JSON definition (docs/guide/sagas.md). `input` is JSON that the
+  /// steps can refer to; if it is empty, the definition's input applies. Only the initiator of the
+  /// transaction may call this.
   std::string then(std::string saga, std::string input = {});
 
-  /// Waits for a named lock, as client::lock(), and returns its token. The lock belongs to the transaction, which commits only
-  /// if it has held it all the time; it is released when all branches have ended. Asking again for one that the transaction
-  /// holds returns at once. Only where the transaction was begun.
+  /// Acquires a named lock like client::lock() and returns its fencing token. The transaction owns the lock,
+  /// commits only if it never lost it, and releases it after all branches have finished. Returns immediately
+  /// if the transaction already holds the lock. Only the initiator of the transaction may call this.
   std::uint64_t lock(std::string_view name, const lock_options& options = lock_options{});
 
-  /// Makes the call for a request to another service. The call has its own place in the transaction, which a
-  /// repetition of the request shares.
+  /// Creates a call to another service. Use the same call for all retries of the request.
   [[nodiscard]] vow::call call();
 
   /// @private

@@ -41,7 +41,7 @@ TEST(NewerCoordinator, GetsNothingElseThanWhatItAsksFor) {
     client_options options;
     options.coordinators = {"127.0.0.1:" + std::to_string(served.port)};
     options.log = [&](log_level, std::string_view line) {
-      if (line.find("does not know what it is asked to do (action 9)") != std::string_view::npos) ++refusals;
+      if (line.find("unsupported command (action 9)") != std::string_view::npos) ++refusals;
     };
     client process(options);
     const ShelfResource stock(process, "stock-db", shelf);

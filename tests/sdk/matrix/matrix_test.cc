@@ -56,7 +56,7 @@ std::string describe(const Case& of) {
 
 std::vector<Point> all_points() {
   std::vector<Point> all;
-  for (const char* step : {"enlist", "prepare", "vote", "commit", "decide", "end", "acknowledge"}) {
+  for (const char* step : {"enlist", "prepare", "vote", "commit", "decide", "finish", "acknowledge"}) {
     for (const char* edge : {"before ", "after "}) {
       all.push_back({Side::initiator, std::string(edge) + step});
       const bool asks_to_commit = std::string(step) == "commit" || std::string(step) == "decide";

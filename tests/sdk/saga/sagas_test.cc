@@ -212,7 +212,7 @@ TEST_F(SagasInSqlite, AreServedByThoseWhoHaveNoDatabase) {
     client_.run("work there", [&](tx& in) { (void)mails.branch_in(in); });
     FAIL() << "it has no database";
   } catch (const misuse& why) {
-    EXPECT_THAT(why.what(), ::testing::HasSubstr("the resource 'mails' has no database"));
+    EXPECT_THAT(why.what(), ::testing::HasSubstr("resource 'mails': it has no database"));
   }
 }
 

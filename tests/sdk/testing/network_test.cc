@@ -45,7 +45,7 @@ class NetworkTest : public ::testing::Test {
   // A client noticed that something it said, or was told, did not arrive.
   void expect_lost() {
     const std::lock_guard lock(log_mutex_);
-    EXPECT_THAT(log_, Contains(HasSubstr("lost by a test")));
+    EXPECT_THAT(log_, Contains(HasSubstr("dropped by an injected fault")));
   }
   client_options options(const std::string& process) {
     client_options options = cluster_.options(process);

@@ -1,9 +1,9 @@
 /// @file
-/// What a service answers when it did not do its work, as a body of type application/problem+json (RFC 9457):
+/// The application/problem+json body (RFC 9457) of a service's error response.
 ///
 /// @verbatim
-/// {"status": 409, "title": "Conflict", "detail": "...", "code": "VOW-5213", "hint": "...", "retryable":
-/// true}
+/// {"status": 409, "title": "Conflict", "detail": "...", "code": "VOW-5213", "remedy": "...",
+///  "retryable": true}
 /// @endverbatim
 #pragma once
 
@@ -31,21 +31,21 @@ inline constexpr const char* problem_type = "application/problem+json";
   problem.set("title", HTTPResponse::getReasonForStatus(status));
   problem.set("detail", said.why);
   if (!said.code.empty()) problem.set("code", said.code);
-  if (!said.hint.empty()) problem.set("hint", said.hint);
+  if (!said.hint.empty()) problem.set("remedy", said.hint);
   problem.set("retryable", said.retryable);
   std::ostringstream text;
   problem.stringify(text);
   return text.str();
 }
 
-/// Whether a new transaction may succeed, judged by the status, if the service does not say it.
+/// Returns whether the status suggests that a new transaction may succeed. Used if the body does not say.
 [[nodiscard]] inline bool is_retryable(HTTPResponse::HTTPStatus status) {
   return status == HTTPResponse::HTTP_CONFLICT || status == HTTPResponse::HTTP_TOO_MANY_REQUESTS ||
          status == HTTPResponse::HTTP_BAD_GATEWAY || status == HTTPResponse::HTTP_SERVICE_UNAVAILABLE ||
          status == HTTPResponse::HTTP_GATEWAY_TIMEOUT;
 }
 
-/// Reads as much as the answer says. The service need not be one that uses Vow.
+/// Extracts the error from a response. Falls back to the HTTP status if the service does not use Vow.
 [[nodiscard]] inline service::statement statement_in(const HTTPResponse& head, const std::string& body) {
   service::statement said;
   said.why = std::to_string(static_cast<int>(head.getStatus())) + " " + head.getReason();
@@ -56,9 +56,9 @@ inline constexpr const char* problem_type = "application/problem+json";
     const auto why = problem->optValue<std::string>("detail", "");
     if (!why.empty()) said.why += ", " + why;
     said.code = problem->optValue<std::string>("code", "");
-    said.hint = problem->optValue<std::string>("hint", "");
+    said.hint = problem->optValue<std::string>("remedy", "");
     said.retryable = problem->optValue<bool>("retryable", said.retryable);
-  } catch (const Poco::Exception&) {  // it is no JSON: the status is all there is
+  } catch (const Poco::Exception&) {  // Not JSON: use only the status.
   }
   return said;
 }

@@ -1,5 +1,5 @@
 /// @file
-/// A request to another service, within a transaction.
+/// The client side of an HTTP call within a transaction.
 #pragma once
 
 #include <algorithm>
@@ -28,13 +28,13 @@ namespace vow::poco {
 using Poco::Net::HTTPClientSession;
 using Poco::Net::HTTPRequest;
 
-/// What a service answered.
+/// A service's HTTP response.
 struct answer {
   HTTPResponse response;
   std::string body;
 };
 
-/// The service answered that it did not do its part.
+/// The service responded with a status other than 2xx.
 class bad_status : public rolled_back {
  public:
   /// Constructs the error from the service's response.
@@ -50,7 +50,7 @@ class bad_status : public rolled_back {
 
 namespace detail {
 
-// While it lives, the session waits no longer than `left`.
+// Limits the session's timeout to `remaining` for the lifetime of this object.
 class bounded_timeout {
  public:
   bounded_timeout(HTTPClientSession& of, std::chrono::milliseconds left) : of_(of), before_(of.getTimeout()) {
@@ -68,7 +68,7 @@ class bounded_timeout {
   const Poco::Timespan before_;
 };
 
-// POCO mistakes the end of the connection for the end of the body.
+// Detects a truncated body, because POCO treats a closed connection as the end of the body.
 inline bool is_whole(const HTTPRequest& request, const answer& got) {
   const auto status = got.response.getStatus();
   const bool has_none = request.getMethod() == HTTPRequest::HTTP_HEAD ||
@@ -77,7 +77,7 @@ inline bool is_whole(const HTTPRequest& request, const answer& got) {
          got.response.getContentLength64() == static_cast<Poco::Int64>(got.body.size());
 }
 
-// Throws Poco's exceptions if the answer is not complete.
+// Sends the request once. Throws a POCO exception if the response is incomplete.
 inline answer send_once(HTTPClientSession& to, HTTPRequest request, const std::string& body) {
   const std::string& method = request.getMethod();
   const bool has_body = !body.empty() || method == HTTPRequest::HTTP_POST ||
@@ -89,7 +89,7 @@ inline answer send_once(HTTPClientSession& to, HTTPRequest request, const std::s
   std::istream& from = to.receiveResponse(got.response);
   Poco::StreamCopier::copyToString(from, got.body);
   if (to.networkException() != nullptr) to.networkException()->rethrow();
-  if (!is_whole(request, got)) throw Poco::Net::NoMessageException("the answer ends too early");
+  if (!is_whole(request, got)) throw Poco::Net::NoMessageException("the response is truncated");
   return got;
 }
 
@@ -103,7 +103,7 @@ inline answer send_until_answered(service::sendings& sendings, HTTPClientSession
     const bounded_timeout bounded(to, sendings.time_left());
     try {
       return send_once(to, request, body);
-    } catch (const Poco::IOException& why) {  // of the network
+    } catch (const Poco::IOException& why) {  // network error
       lose(why);
     } catch (const Poco::TimeoutException& why) {
       lose(why);
@@ -113,16 +113,16 @@ inline answer send_until_answered(service::sendings& sendings, HTTPClientSession
 
 }  // namespace detail
 
-/// Sends `request` with `body` as a part of the transaction and returns the answer, once the service has done
-/// its part. Headers of the request, such as traceparent, are sent too; `request` itself stays as it is.
+/// Sends `request` with `body` as part of the transaction and returns the successful response. The request's
+/// own headers, such as traceparent, are preserved.
 ///
-/// If the connection fails or the session's timeout passes before the answer is complete, the same call is
-/// sent again as often as `how` says, but not past the transaction's deadline. That is why the body is a
-/// string. Give the session a timeout of a few seconds, so that there is time to send again.
+/// If the connection fails or the session times out before the response is complete, retries the call
+/// according to `policy` until the transaction's deadline. The body is a string so that it can be resent. Set
+/// a session timeout of a few seconds to leave time for retries.
 ///
-/// Throws bad_status if the status is not 200 to 299, and rolled_back if there is no answer; run() tries again
-/// if the error is retryable. Redirections are not followed. If an answer has no Content-Length and its
-/// connection ends early, it looks complete; the transaction is safe all the same.
+/// Throws bad_status if the status is not 2xx, and rolled_back if there is no response; client::run() retries
+/// if the error is retryable. Redirects are not followed. Truncation of a response without Content-Length is
+/// not detected, but does not affect atomicity.
 inline answer send(tx& in, HTTPClientSession& to, HTTPRequest request, const std::string& body = {},
                    const retry& how = service::sent_thrice) {
   vow::call call = in.call();

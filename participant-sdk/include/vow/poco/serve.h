@@ -1,5 +1,5 @@
 /// @file
-/// Serves a request of a caller's transaction, in a POCO handler.
+/// The server side of an HTTP call within a transaction.
 #pragma once
 
 #include <istream>
@@ -19,7 +19,7 @@
 
 namespace vow::poco {
 
-/// The function that does the work throws this to roll the work back and to answer with this status.
+/// The exception that a handler throws to roll back its work and respond with a given status.
 class refusal : public std::runtime_error {
  public:
   /// Constructs the exception with the HTTP status and the message of the response.
@@ -32,11 +32,13 @@ class refusal : public std::runtime_error {
   HTTPResponse::HTTPStatus status_;
 };
 
+/// Returns the HTTP status for an error.
+///
 /// @verbatim
-/// 400  the request has no vow-context that can be read
-/// 409  rolled back, or over; with "retryable": true if a new transaction may end better
-/// 500  the service has to be corrected
-/// 503  no coordinator answers, or not in time to know whether the vote counts
+/// 400  the vow-context header is missing or malformed
+/// 409  the transaction is rolled back or finished; "retryable" says whether to retry in a new one
+/// 500  a bug or misconfiguration in the service
+/// 503  no coordinator is reachable, or the result of the vote is unknown
 /// @endverbatim
 [[nodiscard]] inline HTTPResponse::HTTPStatus status_of(const error& why) {
   if (why.code() == "VOW-5008") return HTTPResponse::HTTP_BAD_REQUEST;
@@ -49,7 +51,7 @@ class refusal : public std::runtime_error {
 
 namespace detail {
 
-// If the function did not read the whole body, the rest would be taken for the connection's next request.
+// Discards the unread request body, which would otherwise be parsed as the connection's next request.
 inline void skip_body(Poco::Net::HTTPServerRequest& request, Poco::Net::HTTPServerResponse& response) {
   constexpr std::streamsize skipped_max = 1 << 20;
   std::istream& rest = request.stream();
@@ -68,13 +70,12 @@ inline void send_problem(Poco::Net::HTTPServerResponse& response, HTTPResponse::
 
 }  // namespace detail
 
-/// Runs `work` as a part of the caller's transaction (client::serve()) and answers with the string that it
-/// returns, if it returns one. Set the status and the headers of `response` before the call: if the request is
-/// repeated, `work` does not run again, and the answer is the same.
+/// Runs `handler` as part of the caller's transaction (see client::serve()) and responds with the string that
+/// it returns, if any. Set the status and headers of `response` before this call, because a duplicate request
+/// gets the same response without running `handler`.
 ///
-/// If `work` throws an error of Vow's or a refusal, the answer says so in a body of application/problem+json.
-/// Any other exception is answered with 500, without the exception's text, and passed on to POCO's
-/// ErrorHandler.
+/// If `handler` throws a vow::error or an http_error, responds with an application/problem+json body. For any
+/// other exception, responds with 500 without revealing the message and rethrows to POCO's ErrorHandler.
 template <class Work>
 void serve(client& by, std::string_view name, Poco::Net::HTTPServerRequest& request,
            Poco::Net::HTTPServerResponse& response, Work&& work, const run_options& options = run_options{}) {
@@ -90,10 +91,10 @@ void serve(client& by, std::string_view name, Poco::Net::HTTPServerRequest& requ
     detail::skip_body(request, response);
     return detail::send_problem(response, status_of(why), service::statement_of(why));
   } catch (...) {
-    // Without an answer, POCO would close the connection, and the caller would send the request again.
+    // Without a response, POCO would close the connection and the caller would retry.
     response.setKeepAlive(false);
     detail::send_problem(response, HTTPResponse::HTTP_INTERNAL_SERVER_ERROR,
-                         {.code = {}, .why = "the work failed", .hint = {}, .retryable = false});
+                         {.code = {}, .why = "the request handler failed", .hint = {}, .retryable = false});
     throw;
   }
   detail::skip_body(request, response);

@@ -1,5 +1,5 @@
 /// @file
-/// A call of another service's method, within a transaction.
+/// The client side of a Thrift call within a transaction.
 #pragma once
 
 #include <algorithm>
@@ -24,21 +24,22 @@
 
 namespace vow::thrift {
 
-/// How a call is sent.
+/// Options for one call.
 struct call_options {
-  /// How long one attempt may wait for bytes, if the client's transport is a TSocket, or a buffered or framed
-  /// one on it. No attempt waits past the transaction's deadline.
+  /// The I/O timeout per attempt, capped by the transaction's deadline. It applies if the transport is a
+  /// TSocket, optionally buffered or framed.
   std::chrono::milliseconds timeout{5'000};
   vow::retry sendings = service::sent_thrice;
 };
 
-/// For methods whose parameters call() does not support: the context of a tx::call(), for the request.
+/// Returns the context to put in a request. Use it with complete() for methods whose signature call() does
+/// not support.
 [[nodiscard]] inline Context context_of(const vow::call& of) {
   Context context;
   context.context = of.headers().at(std::string(context_header));
   return context;
 }
-/// Likewise: takes the answer of such a method.
+/// Completes a call with the branches from its response; see make_context().
 inline void answered(vow::call& one, const Branches& with) {
   one.answered({{std::string(branches_header), with.branches}});
 }
@@ -48,7 +49,7 @@ namespace detail {
 using ::apache::thrift::TException;
 using ::apache::thrift::transport::TTransport;
 
-// Null if the transport is of another kind.
+// Returns the underlying socket, or null for other kinds of transport.
 inline ::apache::thrift::transport::TSocket* socket_of(TTransport& under) {
   using namespace ::apache::thrift::transport;
   if (auto* const buffered = dynamic_cast<TBufferedTransport*>(&under))
@@ -58,7 +59,7 @@ inline ::apache::thrift::transport::TSocket* socket_of(TTransport& under) {
   return dynamic_cast<TSocket*>(&under);
 }
 
-// The name of the other side, for error messages.
+// Returns the peer's address for error messages.
 inline std::string name_of(TTransport& transport) {
   const auto* const socket = socket_of(transport);
   if (socket == nullptr) return transport.getOrigin();
@@ -76,9 +77,9 @@ inline void open(TTransport& transport, std::chrono::milliseconds timeout) {
   if (!transport.isOpen()) transport.open();
 }
 
-// The rest of an old answer or request must not come before the next one.
+// Closes the transport, so that leftover bytes cannot corrupt the next call.
 inline void close(TTransport& transport) noexcept {
-  for (int attempt = 0; attempt < 2; ++attempt) {  // a buffer that cannot be flushed is empty the second time
+  for (int attempt = 0; attempt < 2; ++attempt) {  // A failed flush empties the buffer.
     try {
       transport.close();
       return;
@@ -106,14 +107,14 @@ void call_until_answered(service::sendings& sendings, Stub& stub, Method method,
 
 }  // namespace detail
 
-/// Calls `method` of a client that Thrift has generated, as a part of the transaction, and returns the answer
-/// once the service has done its part. The client's transport need not be open.
+/// Calls `method` on a generated Thrift client as part of the transaction and returns the response. Opens the
+/// transport if necessary.
 ///
-/// If the connection fails or times out before the answer is there, it is opened anew and the same call is
-/// sent again, as often as `how` says, but not past the transaction's deadline.
+/// If the connection fails or times out before the response arrives, reconnects and retries the call
+/// according to `options` until the transaction's deadline.
 ///
-/// Throws rolled_back if the service did not do its part or did not answer; run() tries again if the error is
-/// retryable. Other exceptions that the method declares, beside vow.NotDone, are passed on.
+/// Throws rolled_back if the service fails or does not respond; client::run() retries if the error is
+/// retryable. Declared exceptions other than vow.CallFailed propagate.
 template <class Stub, class Owner, class Answer, class Request>
 Answer call(tx& in, Stub& stub, void (Owner::*method)(Answer&, const Request&), Request request,
             const call_options& how = {}) {
@@ -128,14 +129,14 @@ Answer call(tx& in, Stub& stub, void (Owner::*method)(Answer&, const Request&), 
     detail::call_until_answered(sendings, stub, method, answer, request, how);
     answered(one, answer.vow);
     return answer;
-  } catch (const NotDone& why) {
-    said = {.code = why.code, .why = why.why, .hint = why.hint, .retryable = why.retryable};
+  } catch (const CallFailed& why) {
+    said = {.code = why.code, .why = why.message, .hint = why.remedy, .retryable = why.retryable};
   } catch (const ::apache::thrift::TApplicationException& why) {
     said.why = why.what();
   } catch (const ::apache::thrift::protocol::TProtocolException& why) {
     said.why = why.what();
   }
-  // An answer that could not be understood may not have been read to its end.
+  // A response that failed to parse may be only partly consumed.
   if (said.code.empty()) detail::close(*transport);
   throw rolled_back(service::not_done(in, where, said));
 }

@@ -1,5 +1,5 @@
 /// @file
-/// A method that is called within a caller's transaction.
+/// The server side of a Thrift call within a transaction.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ namespace detail {
 using ::apache::thrift::protocol::TBinaryProtocol;
 using ::apache::thrift::transport::TMemoryBuffer;
 
-// Encodes an answer, so that it can be kept for a repeated request.
+// Serializes a response, so that it can be cached for duplicate requests.
 template <class Struct>
 std::string bytes_of(const Struct& of) {
   const auto buffer = std::make_shared<TMemoryBuffer>();
@@ -43,10 +43,10 @@ void read(const std::string& bytes, Struct& into) {
 
 }  // namespace detail
 
-/// Runs `work`, which fills in `answer`, as a part of the caller's transaction (client::serve()). If the
-/// request is repeated, `work` does not run again, and the answer is the same.
+/// Runs `handler`, which fills in `response`, as part of the caller's transaction (see client::serve()). A
+/// duplicate request gets the same response without running `handler`.
 ///
-/// If `work` throws an error of Vow's, the caller gets a vow.NotDone. Any other exception is passed on.
+/// A vow::error from `handler` reaches the caller as vow.CallFailed. Other exceptions propagate.
 template <class Request, class Answer, class Work>
 void serve(client& by, std::string_view name, const Request& request, Answer& answer, Work&& work,
            const run_options& options = run_options{}) {
@@ -62,10 +62,10 @@ void serve(client& by, std::string_view name, const Request& request, Answer& an
     answer.__set_vow(branches);
   } catch (const error& why) {
     const service::statement said = service::statement_of(why);
-    NotDone told;
+    CallFailed told;
     told.code = said.code;
-    told.why = said.why;
-    told.hint = said.hint;
+    told.message = said.why;
+    told.remedy = said.hint;
     told.retryable = said.retryable;
     throw told;
   }

@@ -109,7 +109,7 @@ TEST_F(RetryAdvice, IsAbsentFromPhaseTwoAndRecoveryOfAnyAdapter) {
     return in.xid();
   });
   EXPECT_THAT(reported_errors(xid), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
-  EXPECT_TRUE(eventually([&] { return log().find("could not be ended: ") != std::string::npos; }));
+  EXPECT_TRUE(eventually([&] { return log().find("cannot finish vow.") != std::string::npos; }));
   EXPECT_THAT(log(), Not(HasSubstr(advice)));
 }
 

@@ -279,7 +279,7 @@ TEST_P(ChainTest, AnAnswerOfTheLastServiceThatIsLostForGoodRollsAllBack) {
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-5020");
   EXPECT_TRUE(result.error().retryable());
-  EXPECT_THAT(result.error().what(), ::testing::HasSubstr("/book has not answered"));
+  EXPECT_THAT(result.error().what(), ::testing::ContainsRegex("no response from .*/book after"));
   EXPECT_EQ(ledger_.charges(), 1) << "the ledger had voted for its work";
   expect_orders(0);
   expect_entries(0);

@@ -172,7 +172,7 @@ TEST_F(PocoSendTest, AnAnswerThatIsLostAgainAndAgainRollsBackEverywhere) {
   EXPECT_TRUE(result.error().retryable());
   EXPECT_THAT(result.error().what(),
               HasSubstr("POST http://127.0.0.1:" + std::to_string(relay.port()) + "/pay"));
-  EXPECT_THAT(result.error().what(), HasSubstr("sent 3 times"));
+  EXPECT_THAT(result.error().what(), HasSubstr("after 3 attempts"));
   EXPECT_EQ(relay.connections(), 3);
   EXPECT_EQ(payments_made_, 1) << "the service had voted";
   expect_orders(0);
@@ -221,7 +221,7 @@ TEST_F(PocoSendTest, AStatusSaysWhetherAnotherAttemptMayEndBetter) {
     EXPECT_EQ(why.code(), "VOW-5020");
     EXPECT_EQ(why.retryable(), retryable) << status;
     EXPECT_EQ(why.outcome(), outcome::rolled_back);
-    EXPECT_THAT(why.what(), AllOf(HasSubstr("/pay did not do its part"), HasSubstr(std::to_string(status))));
+    EXPECT_THAT(why.what(), AllOf(HasSubstr("/pay returned an error"), HasSubstr(std::to_string(status))));
   }
   expect_orders(0);
 }
@@ -229,7 +229,7 @@ TEST_F(PocoSendTest, AStatusSaysWhetherAnotherAttemptMayEndBetter) {
 TEST_F(PocoSendTest, WhatTheServiceSaysCountsMoreThanItsStatus) {
   const error again = error_of(just(
       HTTPResponse::HTTP_INTERNAL_SERVER_ERROR,
-      R"({"detail": "the disk was full", "code": "X-1", "hint": "wait", "retryable": true})", problem_type));
+      R"({"detail": "the disk was full", "code": "X-1", "remedy": "wait", "retryable": true})", problem_type));
   EXPECT_TRUE(again.retryable());
   EXPECT_THAT(again.what(), AllOf(HasSubstr("X-1"), HasSubstr("the disk was full")));
   EXPECT_EQ(again.hint(), "wait");

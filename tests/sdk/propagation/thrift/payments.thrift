@@ -18,7 +18,7 @@ exception NoSuchAccount {
 }
 
 service Payments {
-  PayAnswer pay(1: PayRequest request) throws (1: vow.NotDone not_done, 2: NoSuchAccount no_account)
+  PayAnswer pay(1: PayRequest request) throws (1: vow.CallFailed failure, 2: NoSuchAccount no_account)
   // Of a shape of its own, so callers carry the transaction by hand.
-  PayAnswer pay_from(1: PayRequest request, 2: string account) throws (1: vow.NotDone not_done)
+  PayAnswer pay_from(1: PayRequest request, 2: string account) throws (1: vow.CallFailed failure)
 }

@@ -178,7 +178,7 @@ TEST_F(ThriftTest, AnAnswerThatIsLostAgainAndAgainRollsBackEverywhere) {
   const error why = error_of_order(relay.port());
   EXPECT_EQ(why.code(), "VOW-5021");
   EXPECT_TRUE(why.retryable());
-  EXPECT_THAT(why.what(), AllOf(HasSubstr(std::to_string(relay.port())), HasSubstr("sent 3 times")));
+  EXPECT_THAT(why.what(), AllOf(HasSubstr(std::to_string(relay.port())), HasSubstr("after 3 attempts")));
   EXPECT_EQ(relay.connections(), 3);
   EXPECT_EQ(payments_made_, 1) << "the service had voted";
   expect_orders(0);
@@ -271,7 +271,7 @@ TEST_F(ThriftTest, ARequestWithoutContextIsRefused) {
   try {
     payments.pay(answer, PayRequest());
     FAIL() << "it was served";
-  } catch (const NotDone& why) {
+  } catch (const CallFailed& why) {
     EXPECT_EQ(why.code, "VOW-5008");
     EXPECT_FALSE(why.retryable);
   }
