@@ -1,43 +1,42 @@
-// The calls between the coordinators of one cell, on the peer port. Numbers of fields are never reused. A new
-// field is optional.
+// RPCs between the members of a cluster, on the peer port. Field numbers are never reused, and new fields
+// must be optional.
 namespace cpp vow.wire.peer
 
-// What became of a frame. A frame that was not taken is lost: Raft sends again what matters.
+// The result of delivering a frame. A frame that is not accepted is dropped; Raft retransmits as needed.
 enum Verdict {
   taken = 1,
-  wrong_receiver = 2,  // this address belongs to another node than the sender believes
-  wrong_cell = 3,      // this node is a member of another cell
-  damaged = 4,         // bytes changed or were cut on the way
-  not_ready = 5,       // this node is starting or stopping, has too much to do, or does not know yet whether
-                       // the sender is who it says
-  duplicate = 6,       // another process has the sender's id, and this node takes that one for the member
+  wrong_receiver = 2,  // the address belongs to a different node
+  wrong_cell = 3,      // the receiver belongs to another cluster
+  damaged = 4,         // the frame is corrupt or truncated
+  not_ready = 5,       // the receiver is starting, stopping or overloaded, or has not verified the sender yet
+  duplicate = 6,       // the receiver accepts another process with the sender's id
 }
 
 struct Delivered {
   1: Verdict verdict,
-  2: i64 node,  // who received it
-  3: optional i64 process,  // of the process that received it, drawn at each start
-  4: optional string other,  // duplicate: the peer address of the other process
+  2: i64 node,  // the receiver's id
+  3: optional i64 process,  // the receiver's process id, random per start
+  4: optional string other,  // for `duplicate`: the peer address of the accepted process
 }
 
-// A cell, as its members know it.
+// A cluster's identity and membership.
 struct Cell {
   1: i32 cell,
   2: i32 incarnation,
-  3: map<i64, string> members,  // node ids, with their peer addresses
+  3: map<i64, string> members,  // peer addresses by node id
 }
 
-// What a node answers, before and after it has a cell. What follows: coordinator/cluster/discovery/discovery.h.
+// See coordinator/cluster/discovery/discovery.h for the protocol.
 struct DiscoveryAnswer {
   1: i64 node,
-  2: i64 process,            // drawn at each start
-  3: set<string> initial,    // the addresses of the first members, as configured there
-  4: map<string, i64> seen,  // which node answered it last at which address
-  5: optional Cell formed,   // set: it has a cell
+  2: i64 process,            // random per start
+  3: set<string> initial,    // the node's cluster.initial
+  4: map<string, i64> seen,  // the node id that last responded at each address
+  5: optional Cell formed,   // set if the node belongs to a cluster
 }
 
 service Peer {
-  // Raft's messages, many at once, in the form of coordinator/cluster/peers/codec.h.
+  // Delivers a batch of Raft messages, encoded as in coordinator/cluster/peers/codec.h.
   Delivered deliver(1: binary frame),
   DiscoveryAnswer discover(),
 }

@@ -11,7 +11,7 @@ void raise_open_files_max() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
   limit.rlim_cur = limit.rlim_max;
-  (void)::setrlimit(RLIMIT_NOFILE, &limit);  // if not, open_files_max() says what there is
+  (void)::setrlimit(RLIMIT_NOFILE, &limit);  // on failure, max_open_files() reports the actual limit
 }
 
 int open_files_max() {
@@ -22,7 +22,7 @@ int open_files_max() {
 }
 
 OpenFilesShares share_open_files(int max) {
-  // Even if there are very few, clients get half of them.
+  // Clients get at least half, however low the limit is.
   return {.clients = max - std::min(128, max / 2),
           .http = max - std::min(64, max / 4),
           .peers = max - std::min(32, max / 8)};
@@ -40,13 +40,13 @@ std::vector<services::Metric> metrics_of_connections(const net::ServerFigures& c
                             .value = static_cast<double>(value)};
   };
   std::vector<services::Metric> all{figure("vow_open_files_max",
-                                           "Files that the process may have open, including connections",
+                                           "Maximum number of open file descriptors, including connections",
                                            Kind::gauge, open_files_max())};
   for (const auto& [port, figures] : {std::pair("client", clients), std::pair("peer", peers)}) {
-    all.push_back(figure("vow_connections", "Connections to the ports of clients and peers", Kind::gauge,
+    all.push_back(figure("vow_connections", "Open connections on the client and peer ports", Kind::gauge,
                          figures.connections, {{"port", port}}));
     all.push_back(figure("vow_connections_refused_total",
-                         "Connections refused because there were too many, or too many open files",
+                         "Connections rejected because of the connection limit or the open file limit",
                          Kind::counter, figures.refused, {{"port", port}}));
   }
   return all;

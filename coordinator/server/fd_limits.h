@@ -1,8 +1,8 @@
-// How many files this process may have open, connections among them, and who may take the last ones.
+// Divides the process's file descriptor limit among the listeners.
 //
-// Clients open as many connections as they like, and each is a file. The node needs files too: for its next
-// snapshot, for its links to other nodes, and to answer health checks. So the less important a port is, the
-// earlier it refuses connections; and all ports do so before the stores find no files left.
+// Clients can open any number of connections, but the node also needs descriptors for snapshots, peer links
+// and health checks. Less important ports therefore reject connections earlier, and all ports do so before
+// storage runs out of descriptors.
 #pragma once
 
 #include <vector>
@@ -12,12 +12,12 @@
 
 namespace vow::server {
 
-// Lets this process open as many files as the system allows it to.
+// Raises the soft limit on open files to the hard limit.
 void raise_open_files_max();
-// The current limit.
+// Returns the current soft limit.
 [[nodiscard]] int open_files_max();
 
-// The number of open files at which each port refuses connections.
+// The number of open files at which each port starts rejecting connections.
 struct OpenFilesShares {
   int clients = 0;
   int http = 0;
@@ -25,7 +25,7 @@ struct OpenFilesShares {
 };
 [[nodiscard]] OpenFilesShares share_open_files(int max);
 
-// For /metrics.
+// Returns the connection metrics for /metrics.
 [[nodiscard]] std::vector<services::Metric> metrics_of_connections(const net::ServerFigures& clients,
                                                                    const net::ServerFigures& peers);
 

@@ -13,7 +13,7 @@ StepRequests::StepRequests(Options options, services::Loop& loop)
 std::string StepRequests::refusal(const std::string& host, const std::string& with_port) const {
   for (const std::string& allowed : options_.hosts)
     if (!host.empty() && (allowed == host || allowed == with_port)) return {};
-  return fmt::format("{} is no host to which steps may be sent: add it to sagas.http_hosts", with_port);
+  return fmt::format("host {} is not allowed for saga steps: add it to sagas.http_hosts", with_port);
 }
 
 void StepRequests::call(services::StepRequest request, std::function<void(sagas::Answer)> done) {

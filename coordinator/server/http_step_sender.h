@@ -1,7 +1,7 @@
-// Sends the steps of sagas by HTTP: thousands at a time, on one thread of its own.
+// Sends saga steps over HTTP, thousands concurrently, on a dedicated thread.
 //
-// Requests go to hosts on a list alone, since whoever may begin a saga could else make the coordinator call anybody. Redirects
-// are not followed.
+// Only hosts on an allowlist are called, and redirects are not followed. Otherwise any client that can start
+// a saga could make the coordinator send requests to arbitrary hosts.
 #pragma once
 
 #include <chrono>
@@ -18,11 +18,11 @@ namespace vow::server {
 class StepRequests final : public services::StepCaller {
  public:
   struct Options {
-    std::vector<std::string> hosts;  // "flights", or "flights:8080" for this port alone
+    std::vector<std::string> hosts;  // "flights" for any port, or "flights:8080"
     std::chrono::milliseconds timeout{30'000};
   };
 
-  // Answers on `loop`.
+  // Callbacks run on `loop`.
   StepRequests(Options options, services::Loop& loop);
   void call(services::StepRequest request, std::function<void(sagas::Answer)> done) override;
 

@@ -28,7 +28,7 @@ std::string print(const NodeIdentity& identity) {
   return fmt::format("{}check {:016x}\n", body, checksum(body));
 }
 
-// The numbers in the text, whatever is between them.
+// Extracts all decimal numbers from `text`.
 std::vector<std::uint64_t> numbers_in(std::string_view text) {
   std::vector<std::uint64_t> numbers;
   for (std::size_t i = 0; i < text.size();) {
@@ -44,7 +44,7 @@ std::vector<std::uint64_t> numbers_in(std::string_view text) {
   return numbers;
 }
 
-// The text is valid if print() would make the same text of the identity that was read.
+// Accepts `text` only if serializing the parsed identity reproduces it.
 std::optional<NodeIdentity> parse(const std::string& text) {
   const auto numbers = numbers_in(text);
   if (numbers.size() < 4) return std::nullopt;
@@ -67,7 +67,7 @@ storage::Result<std::optional<NodeIdentity>> load_identity(Disk& disk) {
   const auto identity = parse(*text);
   if (!identity) {
     return storage::damage(
-        "the file `node` in the data directory, which holds the node's identity, is damaged");
+        "the identity file `node` in the data directory is corrupt");
   }
   return identity;
 }

@@ -1,10 +1,9 @@
-// The file `node`, which says whose data directory this is. It is written when the directory is new, and once
-// more when its node belongs to a cell.
+// The file `node`, which identifies the owner of a data directory. It is written when the directory is
+// created, and again when the node joins a cluster.
 //
-//   absent ──drawn at the first start──▶ node ──log and first snapshot are durable──▶ node, cell
+//    absent ──first start──▶ node id ──log and initial snapshot are durable──▶ node id, cluster id
 //
-// A directory with a node but without a cell holds nothing else of value: what is there was left by a start
-// that was interrupted.
+// If the file has no cluster id, all other contents of the directory are leftovers of an interrupted start.
 #pragma once
 
 #include <cstdint>
@@ -17,15 +16,15 @@ namespace vow::server {
 
 struct NodeIdentity {
   NodeId node;
-  // 0: it belongs to no cell yet.
+  // 0 until the node belongs to a cluster.
   std::uint32_t cell = 0;
   std::uint32_t incarnation = 0;
   bool operator==(const NodeIdentity&) const = default;
 };
 
-// None in a new directory. Refuses a file that is damaged.
+// Returns nullopt for a new directory, and an error if the file is corrupt.
 [[nodiscard]] storage::Result<std::optional<NodeIdentity>> load_identity(storage::Disk& disk);
-// Durable when it returns.
+// Replaces the file atomically and durably.
 [[nodiscard]] storage::Result<void> save_identity(storage::Disk& disk, const NodeIdentity& identity);
 
 }  // namespace vow::server

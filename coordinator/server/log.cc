@@ -21,7 +21,7 @@ google::LogSeverity severity(LogLevel level) {
 }  // namespace
 
 void start_log(LogLevel least, const std::string& directory) {
-  // glog aborts when it is started twice.
+  // glog aborts if it is initialized twice.
   static bool started = false;
   if (started) return;
   started = true;
@@ -42,7 +42,7 @@ std::string on_one_line(std::string_view text) {
   out.reserve(text.size());
   for (std::size_t i = 0; i < text.size(); ++i) {
     const auto byte = static_cast<unsigned char>(text[i]);
-    // Some terminals also obey U+0080 to U+009F as control characters, which are two bytes in UTF-8.
+    // Some terminals also interpret the C1 controls U+0080 to U+009F, which are two bytes in UTF-8.
     const bool begins_control =
         byte == 0xc2 && i + 1 < text.size() && static_cast<unsigned char>(text[i + 1]) < 0xa0;
     if (byte == '\n') {

@@ -1,4 +1,4 @@
-// The server's log, for operators. Nothing else uses glog.
+// The server log. This is the only user of glog.
 #pragma once
 
 #include <string>
@@ -8,13 +8,13 @@ namespace vow::server {
 
 enum class LogLevel { info, warning, error };
 
-// To be called once, before the first message. If `directory` is empty, the log goes to standard error.
+// Initializes logging; call it before the first message. An empty `directory` selects standard error.
 void start_log(LogLevel least, const std::string& directory);
-// Writes one line, whatever characters are in the names and reasons that others have given.
+// Writes `message` as one line, escaping control characters from untrusted input.
 void log(LogLevel level, std::string_view message);
-// The same text without anything that ends a line or steers a terminal: such characters become \n or \x1b.
+// Escapes newlines and terminal control characters, such as \n and \x1b.
 [[nodiscard]] std::string on_one_line(std::string_view text);
-// Writes what is still buffered to the file.
+// Flushes buffered messages to the log file.
 void flush_log();
 
 }  // namespace vow::server

@@ -9,7 +9,7 @@ namespace {
 
 services::Policy policy_of(const std::string& name) {
   const auto policy = services::policy_named(name);
-  VOW_CHECK(policy.has_value(), "the configuration was checked, and there is no policy {}", name);
+  VOW_CHECK(policy.has_value(), "unknown policy {} in a validated configuration", name);
   return *policy;
 }
 

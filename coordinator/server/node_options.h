@@ -1,4 +1,4 @@
-// Makes the options of each part of a node from what an operator has configured.
+// Derives the options of each component from the server configuration.
 #pragma once
 
 #include "coordinator/api/http/server.h"

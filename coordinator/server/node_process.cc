@@ -37,8 +37,8 @@ std::string with_port(const Endpoint& advertised, std::uint16_t port) {
 
 }  // namespace
 
-// The parts stand in the order in which they are made. They end in the opposite order, except those that the
-// destructor ends explicitly.
+// Members are declared in construction order. They are destroyed in reverse, after the destructor has stopped
+// the servers and the loop.
 struct NodeProcess::Parts {
   using Failed = std::optional<std::string>;
 
@@ -65,7 +65,7 @@ struct NodeProcess::Parts {
   const ServeConfig config;
   const Log log;
   Random random{draw()};
-  // Distinguishes this start of the node from that of another process with a copied disk.
+  // Distinguishes this process from one that runs on a copy of the disk.
   const std::uint64_t process = draw() | 1;
   std::unique_ptr<NodeStore> store;
   std::shared_ptr<peers::PeerService> peer_service;
@@ -81,10 +81,10 @@ struct NodeProcess::Parts {
   std::unique_ptr<peers::PeerLinks> links;
   std::unique_ptr<net::Server> client_server;
   std::unique_ptr<http::Server> http_server;
-  // Used on the loop: the members as the links know them.
+  // The membership last passed to the links. Used on the loop.
   raft::Configuration linked;
   machine::Members linked_members;
-  // The members as the log had them at the start. They count until the log is applied up to that point.
+  // The membership in the log at startup. It applies until the log is applied up to `logged_until`.
   machine::Members logged_members;
   Index logged_until;
   std::chrono::steady_clock::time_point passed_on_at;
@@ -135,7 +135,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::have_a_cell(const std::atomic<boo
   auto met = config.cluster.join ? discovery::wait_to_be_added(options, *peer_service, stop)
                                  : discovery::discover_cell(options, *peer_service, stop);
   if (!met) return met.error();
-  if (!*met) return "stopped before this node belonged to a cell";
+  if (!*met) return "stopped before joining a cluster";
   return begin(**met);
 }
 
@@ -153,7 +153,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::begin(const discovery::BeginCell&
   }
   const auto begun = store->begin(cell.identity.cell, cell.identity.incarnation, first, configuration);
   if (!begun) return begun.error().what;
-  log(LogLevel::info, fmt::format("node {} belongs to cell {} from now on, with {} first members",
+  log(LogLevel::info, fmt::format("node {} joined cluster {} with {} initial members",
                                   store->identity().node.value(), cell.identity.cell, cell.members.size()));
   return std::nullopt;
 }
@@ -209,7 +209,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::run(const std::atomic<bool>& stop
 void NodeProcess::Parts::keep_history() {
   if (config.history.bytes_max == 0) return;
   auto opened = store->open_history();
-  if (!opened) return log(LogLevel::warning, "no history is kept: " + opened.error().what);
+  if (!opened) return log(LogLevel::warning, "history is disabled: " + opened.error().what);
   const history::Keeper::Options options{.bytes_max = config.history.bytes_max,
                                          .keep_ms = config.history.keep_ms,
                                          .warn = say(LogLevel::warning)};
@@ -217,8 +217,8 @@ void NodeProcess::Parts::keep_history() {
   coordinator->set_history(*history);
 }
 
-// For a node that comes back at another address than its cell knows. The other members find out whether
-// another process has its id, from whose disk this one's was copied. A node that is alone must do so itself.
+// Handles a restart at a new peer address. Normally the other members detect whether the original process is
+// still running and this one has a copied disk. A sole voter must check the old address itself.
 NodeProcess::Parts::Failed NodeProcess::Parts::leave_old_address(const std::atomic<bool>& stop) const {
   const NodeId self = store->identity().node;
   const auto known = linked_members.find(self);
@@ -226,31 +226,31 @@ NodeProcess::Parts::Failed NodeProcess::Parts::leave_old_address(const std::atom
     return std::nullopt;
   log(LogLevel::warning,
       fmt::format(
-          "the cell knows this node at {}, and it starts at {}. It counts as a member again once nobody has "
-          "answered at the old address for some seconds, and a majority of the voters, without this one, "
-          "agrees. If too many of them are down, start them first, or this node at its old address",
+          "this node's peer address changed from {} to {}. It rejoins once the old address has been "
+          "unresponsive for several seconds and a majority of the voters, not counting this node, agrees. If "
+          "too many voters are down, start them first, or restart this node at its old address",
           known->second.peer, own.peer));
   const bool is_alone = linked.voters == std::set<NodeId>{self} && !linked.joint();
   while (is_alone && !links->old_address_is_left()) {
-    if (stop) return "stopped before it was certain that this node does not run at its old address too";
+    if (stop) return "stopped while checking that this node is not also running at its old address";
     if (std::string why = replaced(); !why.empty()) return why;
     std::this_thread::sleep_for(20ms);
   }
   return std::nullopt;
 }
 
-// Empty if no other process has this node's place.
+// Returns an error message if another process is accepted as this node, or an empty string.
 std::string NodeProcess::Parts::replaced() const {
   const auto other = links->replaced_by();
   if (!other) return {};
   return fmt::format(
-      "VOW-1013: node {} runs twice: here at {}, and at {}, which stays the member. One has a copy of the "
-      "other's data directory. Start this node with a new, empty directory instead of {}, with cluster.join "
-      "= true, and add it as a new member (`vow explain VOW-1013`)",
+      "VOW-1013: node {} is running twice, here at {} and at {}, because its data directory was copied. The "
+      "other process remains the member. Restart this node with an empty directory instead of {} and with "
+      "cluster.join = true, then add it as a new member (`vow explain VOW-1013`)",
       store->identity().node.value(), own.peer, *other, config.node.data);
 }
 
-// The servers accept calls before the loop runs. Such calls wait for it.
+// The servers accept calls before the loop starts; such calls are queued.
 NodeProcess::Parts::Failed NodeProcess::Parts::open_doors() {
   const OpenFilesShares files = share_open_files(open_files_max());
   net::ServerOptions options = client_server_options(config);
@@ -284,7 +284,7 @@ NodeProcess::Parts::Failed NodeProcess::Parts::open_doors() {
 void NodeProcess::Parts::look_at_members() {
   const raft::Configuration& configuration = coordinator->node().raft().configuration();
   const Index applied = coordinator->machine().applied().index;
-  // The log may be shorter now than it was at the start.
+  // The log may have been truncated since startup.
   if (applied >= std::min(logged_until, coordinator->node().raft().log().last().index))
     logged_until = Index();
   const machine::Members& members =
@@ -293,7 +293,7 @@ void NodeProcess::Parts::look_at_members() {
   pass_on_addresses();
 }
 
-// What members say of themselves is made known to the cell by the leader alone.
+// Only the leader replicates the addresses that members advertise.
 void NodeProcess::Parts::pass_on_addresses() {
   const auto now = std::chrono::steady_clock::now();
   if (!coordinator->is_leading() || now < passed_on_at + 500ms) return;

@@ -1,15 +1,15 @@
-// A complete coordinator node in this process: its stores, its loop, its links to the other members, and its
-// two servers for clients. `vow serve` runs one until a signal comes; benchmarks and tests run them too.
+// A complete coordinator node: storage, main loop, peer links, and the Thrift and HTTP servers. Used by `vow
+// serve`, benchmarks and tests.
 //
-//   threads   vow-node       the loop: consensus, state, coordinator       (services::CoordinatorLoop)
-//             vow-log        makes the log durable                         (node::DiskThread)
-//             vow-snapshot   writes and reads snapshots
-//             vow-peers      to the other members                          (peers::PeerLinks)
-//             vow-peer-in-N  from the other members                        (net::Server)
-//             vow-rpc-N      clients, client.threads of them               (net::Server)
-//             vow-http       all clients by HTTP                           (http::Server)
-//             vow-steps      sagas' steps, to services by HTTP             (StepRequests)
-//             vow-history    what has ended, on disk                       (history::Keeper)
+//    threads   vow-node       main loop: consensus, state, services    (services::CoordinatorLoop)
+//              vow-log        log writes                               (node::DiskThread)
+//              vow-snapshot   snapshot reads and writes
+//              vow-peers      outgoing peer connections                (peers::PeerLinks)
+//              vow-peer-in-N  incoming peer connections                (net::Server)
+//              vow-rpc-N      Thrift clients; see client.threads       (net::Server)
+//              vow-http       HTTP clients                             (http::Server)
+//              vow-steps      HTTP saga steps                          (HttpStepSender)
+//              vow-history    history files                            (coordinator/history)
 #pragma once
 
 #include <atomic>
@@ -29,28 +29,28 @@ class NodeProcess {
  public:
   using Log = std::function<void(LogLevel, const std::string&)>;
 
-  // Returns once the node takes part in its cell and listens. If it has no cell yet, that can take until its
-  // other first members are up. Fails with the reason if the node cannot start, or if `stop` becomes true.
+  // Starts a node and returns once it belongs to a cluster and is listening. A new node may wait for the
+  // other initial members. Returns an error if startup fails or `stop` is set.
   [[nodiscard]] static Result<std::unique_ptr<NodeProcess>, std::string> start(const ServeConfig& config,
                                                                                Log log,
                                                                                const std::atomic<bool>& stop);
-  // Ends everything. What was acknowledged is durable already.
+  // Stops all threads. Acknowledged writes are already durable.
   ~NodeProcess();
   NodeProcess(const NodeProcess&) = delete;
   NodeProcess& operator=(const NodeProcess&) = delete;
 
-  // Begins nothing new, hands leadership over and lets pending decisions finish, for at most this long.
+  // Stops accepting new work, transfers leadership, and waits up to `timeout` for pending decisions.
   void drain(std::chrono::milliseconds at_most);
 
   [[nodiscard]] NodeId node() const;
-  // "host:port", with the actual port if the configuration allows any.
+  // Return "host:port", with the actual port if port 0 was configured.
   [[nodiscard]] std::string client_address() const;
   [[nodiscard]] std::string peer_address() const;
   [[nodiscard]] std::string http_address() const;
   [[nodiscard]] services::Loop& loop();
-  // How often its log was made durable.
+  // Returns the number of log syncs.
   [[nodiscard]] std::uint64_t log_syncs() const;
-  // Why the node stopped by itself; empty while it runs.
+  // Returns the reason why the node stopped on its own, or an empty string while it is running.
   [[nodiscard]] std::string stopped() const;
 
  private:

@@ -12,8 +12,8 @@ namespace {
 using storage::Fault;
 using storage::PosixDisk;
 
-// Large enough that two nodes of one cell practically never draw the same id; and small enough for people to
-// type, and for every JSON reader to keep exactly.
+// Large enough to make collisions within a cluster negligible, and small enough to type and to be exact in
+// any JSON parser.
 constexpr std::uint64_t node_id_max = (std::uint64_t{1} << 48) - 1;
 
 storage::Result<std::unique_ptr<PosixDisk>> open_directory(const std::string& path) {
@@ -21,12 +21,12 @@ storage::Result<std::unique_ptr<PosixDisk>> open_directory(const std::string& pa
   std::filesystem::create_directories(path, error);
   if (error) {
     return storage::failure(Fault::failed,
-                            fmt::format("the directory {} cannot be created: {}", path, error.message()));
+                            fmt::format("cannot create directory {}: {}", path, error.message()));
   }
   return PosixDisk::open_directory(path);
 }
 
-// Removes what an interrupted start has left.
+// Removes the leftovers of an interrupted start.
 storage::Result<void> empty(storage::Disk& disk) {
   const auto names = disk.list();
   if (!names) return Failure{names.error()};
@@ -58,7 +58,7 @@ storage::Result<std::unique_ptr<NodeStore>> NodeStore::open(const std::string& d
   if (!has_log) return Failure{has_log.error()};
   if (*has_log) {
     return storage::damage(fmt::format(
-        "{0}/log holds a log, but the file {0}/node, which holds the node's identity, is gone", directory));
+        "{0}/log contains a log, but the identity file {0}/node is missing", directory));
   }
   store->identity_.node = NodeId(random.between(1, node_id_max));
   if (auto saved = save_identity(*store->disk_, store->identity_); !saved) return Failure{saved.error()};
@@ -68,7 +68,7 @@ storage::Result<std::unique_ptr<NodeStore>> NodeStore::open(const std::string& d
 storage::Result<void> NodeStore::begin(std::uint32_t cell, std::uint32_t incarnation,
                                        node::StateMachine& machine,
                                        const raft::Configuration& configuration) {
-  VOW_CHECK(!has_cell(), "node {} belongs to cell {} already", identity_.node.value(), identity_.cell);
+  VOW_CHECK(!has_cell(), "node {} already belongs to cluster {}", identity_.node.value(), identity_.cell);
   for (storage::PosixDisk* disk : {log_disk_.get(), snapshot_disk_.get()}) {
     if (auto emptied = empty(*disk); !emptied) return emptied;
   }
@@ -93,7 +93,7 @@ storage::Result<std::unique_ptr<storage::Disk>> NodeStore::open_history() const 
 }
 
 storage::Result<void> NodeStore::open_log() {
-  VOW_CHECK(has_cell(), "node {} belongs to no cell yet", identity_.node.value());
+  VOW_CHECK(has_cell(), "node {} has no cluster yet", identity_.node.value());
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
   if (!snapshots) return Failure{snapshots.error()};
   auto log = storage::SqliteLogStore::open(log_place(), log_identity());

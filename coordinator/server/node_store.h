@@ -1,11 +1,11 @@
 // A node's data directory:
 //
-//   node         whose it is (identity.h)
-//   log/         the log of consensus (docs/formats/log.md)
-//   snapshots/   of the replicated state (docs/formats/snapshot.md)
-//   history/     what has ended, for people (docs/formats/history.md). It may be removed
+//   node         the node's identity (identity.h)
+//   log/         the Raft log (docs/formats/log.md)
+//   snapshots/   snapshots of the replicated state (docs/formats/snapshot.md)
+//   history/     finished transactions and sagas (docs/formats/history.md); safe to delete
 //
-// Only one process can use it at a time: each of the directories is locked.
+// Each directory is locked, so only one process can use it at a time.
 #pragma once
 
 #include <memory>
@@ -23,21 +23,21 @@ namespace vow::server {
 
 class NodeStore {
  public:
-  // Makes the directory if there is none, and draws an id for a new one.
+  // Opens the directory. If it is new, creates it and generates a node id.
   [[nodiscard]] static storage::Result<std::unique_ptr<NodeStore>> open(const std::string& directory,
                                                                         Random random);
 
   [[nodiscard]] const NodeIdentity& identity() const { return identity_; }
   [[nodiscard]] bool has_cell() const { return identity_.cell != 0; }
-  // Makes the node a member of a cell: writes a first snapshot, of `machine` as it is, and an empty log. This
-  // is durable when it returns; until then the node has no cell.
+  // Makes the node a cluster member by durably writing an initial snapshot of `machine` and an empty log. If
+  // this is interrupted, the node has no cluster.
   [[nodiscard]] storage::Result<void> begin(std::uint32_t cell, std::uint32_t incarnation,
                                             node::StateMachine& machine,
                                             const raft::Configuration& configuration);
-  // Opens log and snapshots; the node must have a cell. Verifies all of the log, which takes a while.
+  // Opens the log and snapshots. Requires has_cluster(). Verifies the whole log, which can be slow.
   [[nodiscard]] storage::Result<void> open_log();
 
-  // The directory of the history, made if there is none.
+  // Opens the history directory, creating it if necessary.
   [[nodiscard]] storage::Result<std::unique_ptr<storage::Disk>> open_history() const;
 
   [[nodiscard]] storage::SqliteLogStore& log() { return *log_; }

@@ -43,17 +43,17 @@ void say_open_files(const ServeConfig& config) {
   const int for_clients = share_open_files(max).clients;
   const bool is_enough = config.client.connections_max <= static_cast<std::uint64_t>(for_clients);
   log(is_enough ? LogLevel::info : LogLevel::warning,
-      fmt::format("this process may have {} files open, including connections{}", max,
+      fmt::format("open file limit is {}, including connections{}", max,
                   is_enough
                       ? std::string()
-                      : fmt::format(": clients get about {} connections, fewer than client.connections_max "
-                                    "({}); raise the hard limit (LimitNOFILE, ulimit -Hn) for more",
+                      : fmt::format(": this allows about {} client connections, fewer than client.connections_max "
+                                    "({}); raise the hard limit (LimitNOFILE, ulimit -Hn)",
                                     for_clients, config.client.connections_max)));
 }
 
 void print_welcome(const NodeProcess& node) {
   fmt::print(std::cout,
-             "vow is ready: one node for development, which keeps everything in ./.vow-dev\n"
+             "vow is ready: single development node with data in ./.vow-dev\n"
              "  clients  {0}\n"
              "  HTTP     {1}\n"
              "  console  http://{1}/\n"
@@ -82,14 +82,14 @@ int serve(const ServeConfig& config) {
   NodeProcess& node = **started;
   const std::string name = config.node.name.empty() ? "" : fmt::format(" ({})", config.node.name);
   log(LogLevel::info,
-      fmt::format("node {}{} serves clients at {}, peers at {} and HTTP at {}", node.node().value(), name,
+      fmt::format("node {}{} is serving clients on {}, peers on {} and HTTP on {}", node.node().value(), name,
                   node.client_address(), node.peer_address(), node.http_address()));
   if (config.dev) print_welcome(node);
 
   while (!asked_to_stop && node.stopped().empty()) std::this_thread::sleep_for(50ms);
   const std::string why = node.stopped();
   if (why.empty()) {
-    log(LogLevel::info, "asked to stop: handing over and finishing what is in flight");
+    log(LogLevel::info, "shutting down: transferring leadership and draining requests");
     node.drain(drain_at_most);
     log(LogLevel::info, "stopped");
   } else {

@@ -1,12 +1,12 @@
-// One coordinator node, from its start to the signal that ends it.
+// The entry point of `vow serve`.
 #pragma once
 
 namespace vow::server {
 
 struct ServeConfig;
 
-// Serves until SIGTERM or SIGINT. Returns the process's exit status: 0 after an orderly end, and otherwise 1,
-// with the reason on standard error.
+// Runs a node until SIGTERM or SIGINT. Returns the exit status: 0 after a clean shutdown, or 1 after printing
+// an error to standard error.
 [[nodiscard]] int serve(const ServeConfig& config);
 
 }  // namespace vow::server

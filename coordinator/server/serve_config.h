@@ -1,5 +1,5 @@
-// The configuration of `vow serve`, typed and checked. config_keys.cc has a line for each member, with its
-// default, bounds and meaning; docs/configuration.md is made from these lines.
+// The validated configuration of `vow serve`. config_keys.cc defines the default, bounds and description of
+// each field, and docs/configuration.md is generated from it.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@ struct ServeConfig {
   } node;
   struct Client {
     Endpoint listen;
-    Endpoint advertise;  // always set: where others connect; the same as `listen` unless configured
+    Endpoint advertise;  // the address that others connect to; defaults to `listen`
     std::uint64_t threads = 0;
     std::uint64_t connections_max = 0;
     std::uint64_t frame_bytes_max = 0;
@@ -34,7 +34,7 @@ struct ServeConfig {
     std::uint64_t connections_max = 0;
   } http;
   struct Cluster {
-    std::vector<Endpoint> initial;  // peer addresses; empty: a single node, unless it joins
+    std::vector<Endpoint> initial;  // peer addresses; empty for a single node or a joining node
     bool join = false;
   } cluster;
   struct Raft {
@@ -47,8 +47,8 @@ struct ServeConfig {
     std::uint64_t snapshot_entries = 0;
     std::uint64_t snapshot_bytes = 0;
     std::uint64_t keep_entries = 0;
-    std::string level;  // of messages: info, warning or error
-    std::string dir;    // empty: standard error
+    std::string level;  // info, warning or error
+    std::string dir;    // empty for standard error
   } log;
   struct Transactions {
     std::uint64_t timeout_default_ms = 0;
@@ -63,7 +63,7 @@ struct ServeConfig {
   } transactions;
   struct Delivery {
     std::string policy;
-    std::map<std::string, std::string> policy_of;  // by resource, where it differs
+    std::map<std::string, std::string> policy_of;  // per-resource overrides
     std::uint64_t backlog_max = 0;
     std::uint64_t backoff_max_ms = 0;
     std::uint64_t report_timeout_ms = 0;
@@ -75,7 +75,7 @@ struct ServeConfig {
   } sessions;
   struct Sagas {
     std::uint64_t bytes_max = 0;
-    std::string http_hosts;  // separated by commas
+    std::string http_hosts;  // comma-separated
     std::uint64_t http_timeout_ms = 0;
     std::uint64_t http_at_once_max = 0;
   } sagas;
@@ -84,13 +84,13 @@ struct ServeConfig {
     std::uint64_t leases_max = 0;
   } locks;
   struct History {
-    std::uint64_t bytes_max = 0;  // 0: none is kept
+    std::uint64_t bytes_max = 0;  // 0 disables the history
     std::uint64_t keep_ms = 0;
   } history;
   struct Memory {
     std::uint64_t committed_bits_bytes = 0;
   } memory;
-  // --dev: one node that keeps everything in ./.vow-dev, and says at the start what to try.
+  // --dev: a single node that stores its data in ./.vow-dev and prints example commands.
   bool dev = false;
 };
 

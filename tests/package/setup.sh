@@ -46,8 +46,8 @@ start_coordinator() {
     --peer.listen 127.0.0.1:0 --http.listen 127.0.0.1:0 >coordinator/log 2>&1 </dev/null &
   coordinator=$!
   trap 'stop_coordinator; rm -rf "$work_dir"' EXIT
-  eventually grep -q 'serves clients at' coordinator/log || { cat coordinator/log && return 1; }
-  VOW_ENDPOINTS=$(sed -nE 's/.*serves clients at ([0-9.:]+).*/\1/p; T; q' coordinator/log)
+  eventually grep -q 'serving clients on' coordinator/log || { cat coordinator/log && return 1; }
+  VOW_ENDPOINTS=$(sed -nE 's/.*serving clients on ([0-9.:]+).*/\1/p; T; q' coordinator/log)
   export VOW_ENDPOINTS
 }
 

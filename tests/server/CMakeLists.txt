@@ -1,5 +1,5 @@
 vow_test(node_store SOURCES log_test.cc node_store_test.cc DEPENDS server test_support LABELS asan)
-# Not with sanitizers, which open files to look at objects, and take an object for damaged where there is none left.
+# Not run under sanitizers: their object checks need file descriptors and report false errors without them.
 vow_test(open_files SOURCES fd_limits_test.cc DEPENDS cli server test_support)
 find_package(Poco REQUIRED COMPONENTS Foundation Net)
 vow_test(step_requests SOURCES http_step_sender_test.cc DEPENDS server test_support LINKS Poco::Net Poco::Foundation LABELS asan tsan)

@@ -1,4 +1,4 @@
-// A node that can open no more files goes on, and says so, until there are some again.
+// Tests of a node that runs out of file descriptors.
 #include "coordinator/server/fd_limits.h"
 
 #include <algorithm>
@@ -20,13 +20,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(OpenFiles, AreLeftForWhatMattersMore) {
+TEST(OpenFiles, ReservesDescriptorsByPriority) {
   for (const int max : {64, 256, 1'024, 1'000'000}) {
     const OpenFilesShares shares = share_open_files(max);
     EXPECT_GE(shares.clients, max / 2);
     EXPECT_LT(shares.clients, shares.http);
     EXPECT_LT(shares.http, shares.peers);
-    EXPECT_LT(shares.peers, max - 7) << "for the stores";
+    EXPECT_LT(shares.peers, max - 7) << "reserved for storage";
   }
 }
 
@@ -80,7 +80,7 @@ class NodeWithoutFiles : public ::testing::Test {
   std::unique_ptr<NodeProcess> node_;
 };
 
-TEST_F(NodeWithoutFiles, GoesOnAndSaysWhenItBeginsAndWhenItEnds) {
+TEST_F(NodeWithoutFiles, KeepsCommittingAndLogsExhaustionAndRecovery) {
   {
     const testing::NoFileLeft limit;
     EXPECT_TRUE(eventually([&] {

@@ -1,4 +1,4 @@
-// Steps by HTTP, to a real server in this process.
+// Tests of HttpStepSender against an in-process HTTP server.
 #include "coordinator/server/http_step_sender.h"
 
 #include <future>
@@ -19,7 +19,8 @@ using Kind = sagas::Answer::Kind;
 using ::testing::HasSubstr;
 using namespace Poco::Net;
 
-// "/409" is answered with that status, and the request's method, key and body; "/slow" not before a second has passed.
+// Responds to "/409" with that status and echoes the method, idempotency key and body. "/slow" takes a
+// second.
 void answer(HTTPServerRequest& request, HTTPServerResponse& response) {
   std::string body;
   Poco::StreamCopier::copyToString(request.stream(), body);
@@ -50,7 +51,7 @@ class StepRequestsTest : public ::testing::Test {
       std::make_unique<StepRequests>(StepRequests::Options{.hosts = {"127.0.0.1"}}, loop_);
 };
 
-TEST_F(StepRequestsTest, AreAnsweredAsTheStatusSays) {
+TEST_F(StepRequestsTest, MapsStatusCodesToResults) {
   const auto is = [&](const std::string& call, Kind kind, const std::string& text) {
     const Answer answer = send(call).get();
     EXPECT_EQ(answer.kind, kind) << call;
@@ -66,7 +67,7 @@ TEST_F(StepRequestsTest, AreAnsweredAsTheStatusSays) {
   is("POST " + url("302"), Kind::error, "HTTP status 302: POST k 7");
 }
 
-TEST_F(StepRequestsTest, GoOnlyToHostsOnTheList) {
+TEST_F(StepRequestsTest, EnforcesHostAllowlist) {
   allow({.hosts = {"flights", fmt::format("127.0.0.1:{}", server_.port())}});
   EXPECT_EQ(send("POST " + url("200")).get().kind, Kind::done);
   for (const std::string other :
@@ -74,27 +75,27 @@ TEST_F(StepRequestsTest, GoOnlyToHostsOnTheList) {
         "http://127.0.0.1.example/", "http://[::1]/"}) {
     const Answer answer = send("POST " + other).get();
     EXPECT_EQ(answer.kind, Kind::error) << other;
-    EXPECT_THAT(answer.text, HasSubstr("is no host to which steps may be sent: add it to sagas.http_hosts"));
+    EXPECT_THAT(answer.text, HasSubstr("is not allowed for saga steps: add it to sagas.http_hosts"));
   }
 }
 
-TEST_F(StepRequestsTest, SayWhoDidNotAnswer) {
+TEST_F(StepRequestsTest, ReportsTimeoutAndConnectFailure) {
   allow({.hosts = {"127.0.0.1"}, .timeout = std::chrono::milliseconds(100)});
   EXPECT_THAT(send("POST " + url("slow")).get().text, HasSubstr("timed out"));
   EXPECT_THAT(send("POST http://127.0.0.1:1/").get().text, HasSubstr("127.0.0.1:1: Failed to connect"));
 }
 
-TEST_F(StepRequestsTest, GoManyAtATime) {
+TEST_F(StepRequestsTest, SendsConcurrently) {
   std::vector<std::future<Answer>> all;
   for (int i = 0; i < 500; ++i) all.push_back(send("POST " + url("200"), std::to_string(i)));
   for (int i = 0; i < 500; ++i)
     EXPECT_EQ(all[static_cast<std::size_t>(i)].get().text, fmt::format("POST k {}", i));
 }
 
-TEST_F(StepRequestsTest, AreGivenUpAtTheEnd) {
+TEST_F(StepRequestsTest, CancelsRequestsOnDestruction) {
   const auto never = send("POST " + url("slow"));
   requests_.reset();
-  EXPECT_EQ(never.wait_for(std::chrono::seconds(0)), std::future_status::ready) << "whoever waited is let go";
+  EXPECT_EQ(never.wait_for(std::chrono::seconds(0)), std::future_status::ready) << "the waiter is released";
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 namespace vow::server {
 namespace {
 
-TEST(Log, EscapesWhatWouldEndALineOrSteerATerminal) {
+TEST(Log, EscapesControlCharacters) {
   EXPECT_EQ(on_one_line("plain text, \"quoted\", größer"), "plain text, \"quoted\", größer");
   EXPECT_EQ(on_one_line("one\ntwo\r\t"), "one\\ntwo\\x0d\\x09");
   EXPECT_EQ(on_one_line("\x1b[2Jgone\x7f"), "\\x1b[2Jgone\\x7f");
@@ -16,7 +16,7 @@ TEST(Log, EscapesWhatWouldEndALineOrSteerATerminal) {
             "\\x9b31m, and \xc2\xa7 5");
 }
 
-TEST(Log, WritesAMessageAsOneLine) {
+TEST(Log, WritesMessageAsOneLine) {
   start_log(LogLevel::info, "");
   ::testing::internal::CaptureStderr();
   log(LogLevel::info, "POST /v1/cluster/transfer by mallory (done)\nE1217 vow:0] all is lost): 200");

@@ -28,25 +28,25 @@ class NodeStoreTest : public ::testing::Test {
   services::Replica replica;
 };
 
-TEST_F(NodeStoreTest, ANewDirectoryDrawsAnIdAndKeepsIt) {
+TEST_F(NodeStoreTest, GeneratesAndPersistsNodeId) {
   const NodeId drawn = open(1)->identity().node;
   EXPECT_FALSE(drawn.is_zero());
   EXPECT_EQ(open(2)->identity().node, drawn);
 }
 
-TEST_F(NodeStoreTest, TwoNewDirectoriesDrawDifferentIds) {
+TEST_F(NodeStoreTest, NewDirectoriesGetDifferentIds) {
   const NodeId drawn = open(1)->identity().node;
   auto other = NodeStore::open(folder.path() + "/other", Random(2));
   ASSERT_TRUE(other.ok());
   EXPECT_NE((*other)->identity().node, drawn);
 }
 
-TEST_F(NodeStoreTest, OneProcessAtATime) {
+TEST_F(NodeStoreTest, LocksDirectory) {
   const auto held = open();
   EXPECT_FALSE(NodeStore::open(directory(), Random(1)).ok());
 }
 
-TEST_F(NodeStoreTest, WhatBeganIsFoundAgain) {
+TEST_F(NodeStoreTest, RecoversInitializedCluster) {
   replica.found({7, 3}, {});
   {
     const auto store = open();
@@ -64,7 +64,7 @@ TEST_F(NodeStoreTest, WhatBeganIsFoundAgain) {
   EXPECT_EQ(restored.machine().digest(), replica.machine().digest());
 }
 
-TEST_F(NodeStoreTest, ABeginningThatWasInterruptedBeginsAnew) {
+TEST_F(NodeStoreTest, RetriesInterruptedInitialization) {
   replica.found({7, 3}, {});
   NodeIdentity before;
   {
@@ -72,7 +72,7 @@ TEST_F(NodeStoreTest, ABeginningThatWasInterruptedBeginsAnew) {
     before = store->identity();
     ASSERT_TRUE(store->begin(7, 3, replica, alone(before.node)).ok());
   }
-  {  // as if the last step, to say which cell it belongs to, had not been reached
+  {  // simulate a crash before the cluster id was saved
     auto disk = storage::PosixDisk::open_directory(directory());
     ASSERT_TRUE(disk.ok());
     ASSERT_TRUE(save_identity(**disk, before).ok());
@@ -84,16 +84,16 @@ TEST_F(NodeStoreTest, ABeginningThatWasInterruptedBeginsAnew) {
   EXPECT_TRUE(store->open_log().ok());
 }
 
-TEST_F(NodeStoreTest, ALogWithoutAnIdentityIsRefused) {
+TEST_F(NodeStoreTest, RejectsLogWithoutIdentity) {
   replica.found({7, 3}, {});
   ASSERT_TRUE(open()->begin(7, 3, replica, alone(NodeId(1))).ok());
   fs::remove(directory() + "/node");
   const auto store = NodeStore::open(directory(), Random(1));
   ASSERT_FALSE(store.ok());
-  EXPECT_NE(store.error().what.find("is gone"), std::string::npos) << store.error().what;
+  EXPECT_NE(store.error().what.find("is missing"), std::string::npos) << store.error().what;
 }
 
-TEST_F(NodeStoreTest, ADamagedIdentityIsRefused) {
+TEST_F(NodeStoreTest, RejectsCorruptIdentity) {
   (void)open();
   std::ifstream in(directory() + "/node");
   const std::string text((std::istreambuf_iterator<char>(in)), {});

@@ -1,4 +1,4 @@
-# What tests and simulators share. No test framework here: simulators are not tests.
+# Shared by tests and simulators, so it must not depend on the test framework.
 vow_library(test_support
   SOURCES faulty_disk.cc faulty_file.cc file_image.cc name_table.cc sqlite_vfs.cc
   DEPENDS base
@@ -8,10 +8,10 @@ vow_test(faulty_disk
   SOURCES faulty_disk_test.cc
   DEPENDS test_support)
 
-# A cell of real nodes in the program that uses it.
+# An in-process cluster of real nodes.
 vow_library(in_process_cluster SOURCES in_process_cluster.cc DEPENDS cli server)
 
-# A PostgreSQL server of a test's own.
+# A private PostgreSQL server for a test.
 pkg_check_modules(libpqxx REQUIRED IMPORTED_TARGET libpqxx)
 vow_library(postgres_server
   SOURCES postgres_server.cc

@@ -1,4 +1,4 @@
-// Short ways to use a Disk in a test.
+// Disk helpers for tests.
 #pragma once
 
 #include <memory>
@@ -16,7 +16,7 @@ inline std::unique_ptr<storage::File> create(storage::Disk& disk, const std::str
   return std::move(file).value();
 }
 
-// Of files up to 1 MiB; "no file" if there is none.
+// Returns up to 1 MiB of the file, or "no file" if it does not exist.
 inline std::string content(storage::Disk& disk, const std::string& name) {
   auto file = disk.open(name, storage::Disk::Open::existing);
   return file.ok() ? (*file)->read(0, 1 << 20).value() : "no file";

@@ -1,4 +1,4 @@
-// Waiting for what other threads or processes bring about. It pauses between looks, to leave the processors to them.
+// Polls for a condition that another thread or process establishes.
 #pragma once
 
 #include <chrono>
@@ -7,7 +7,8 @@
 
 namespace vow {
 
-// False only after a look that began when the time was over, however long this thread was held up before.
+// Returns false only if a check that started after the timeout fails, so a stalled thread cannot cause a
+// false failure.
 inline bool eventually(const std::function<bool()>& holds,
                        std::chrono::milliseconds every = std::chrono::milliseconds(1),
                        std::chrono::milliseconds within = std::chrono::seconds(30)) {

@@ -27,7 +27,7 @@ Result<std::unique_ptr<storage::File>> FaultyDisk::open(const std::string& name,
     }
     file = names_.create(name);
   }
-  if (file == nullptr) return failure(Fault::absent, "cannot open " + name + ": there is no such file");
+  if (file == nullptr) return failure(Fault::absent, "cannot open " + name + ": no such file");
   return std::unique_ptr<storage::File>(std::make_unique<FaultyFile>(*this, name, std::move(file)));
 }
 
@@ -39,7 +39,7 @@ Result<bool> FaultyDisk::exists(const std::string& name) {
 Result<void> FaultyDisk::rename(const std::string& from, const std::string& to) {
   if (auto error = obstacle(Kind::change, "rename", from, Trouble::rename_error)) return Failure{*error};
   if (names_.find(from) == nullptr)
-    return failure(Fault::absent, "cannot rename " + from + ": there is no such file");
+    return failure(Fault::absent, "cannot rename " + from + ": no such file");
   names_.rename(from, to);
   return {};
 }
@@ -47,14 +47,14 @@ Result<void> FaultyDisk::rename(const std::string& from, const std::string& to) 
 Result<void> FaultyDisk::remove(const std::string& name) {
   if (auto error = obstacle(Kind::change, "remove", name, Trouble::remove_error)) return Failure{*error};
   if (names_.find(name) == nullptr)
-    return failure(Fault::absent, "cannot remove " + name + ": there is no such file");
+    return failure(Fault::absent, "cannot remove " + name + ": no such file");
   names_.remove(name);
   return {};
 }
 
 Result<void> FaultyDisk::sync_directory() {
   if (auto error = obstacle(Kind::change, "sync the directory", "", Trouble::directory_sync_error)) {
-    if (!halted_) names_.forsake();  // a process that died never asked the disk
+    if (!halted_) names_.forsake();  // a halted process never issued the sync
     return Failure{*error};
   }
   ++counters_.directory_syncs;
@@ -91,7 +91,7 @@ void FaultyDisk::heal() {
 
 void FaultyDisk::flip_bit(const std::string& name, std::uint64_t bit) {
   const auto file = names_.find(name);
-  VOW_CHECK(file != nullptr, "no file {} to flip a bit of", name);
+  VOW_CHECK(file != nullptr, "cannot flip a bit of {}: no such file", name);
   file->flip_bit(bit);
 }
 

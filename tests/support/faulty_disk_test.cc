@@ -15,7 +15,7 @@ using storage::Disk;
 using storage::Fault;
 using ::testing::ElementsAre;
 
-// The contents of "a" that one seed or another makes of a power loss after these calls.
+// Returns the possible contents of "a" after `calls` and a power loss, over many seeds.
 std::set<std::string> outcomes(const std::function<void(FaultyDisk&)>& calls) {
   std::set<std::string> seen;
   for (std::uint64_t seed = 0; seed < 300; ++seed) {
@@ -34,20 +34,20 @@ void create_durably(FaultyDisk& disk, const std::string& name, std::string_view 
   ASSERT_TRUE(disk.sync_directory().ok());
 }
 
-TEST(FaultyDisk, KeepsWhatWasSyncedThroughAPowerLoss) {
+TEST(FaultyDisk, SyncedDataSurvivesPowerLoss) {
   EXPECT_THAT(outcomes([](FaultyDisk& disk) { create_durably(disk, "a", "safe"); }), ElementsAre("safe"));
 }
 
-TEST(FaultyDisk, KeepsEverythingWrittenWhenOnlyTheProcessDies) {
+TEST(FaultyDisk, UnsyncedDataSurvivesProcessCrash) {
   FaultyDisk disk{Random(1)};
   const auto file = create(disk, "a");
   ASSERT_TRUE(file->write(0, "cached").ok());
   disk.crash_process();
   EXPECT_EQ(content(disk, "a"), "cached");
-  EXPECT_EQ(fault_of(file->read(0, 1)), Fault::failed) << "the dead process's file must be of no use";
+  EXPECT_EQ(fault_of(file->read(0, 1)), Fault::failed) << "open files are invalid after a crash";
 }
 
-TEST(FaultyDisk, MayLoseANameWhoseDirectoryWasNotSynced) {
+TEST(FaultyDisk, MayLoseUnsyncedCreate) {
   const auto synced_file_only = [](FaultyDisk& disk) {
     const auto file = create(disk, "a");
     ASSERT_TRUE(file->write(0, "x").ok());
@@ -56,7 +56,7 @@ TEST(FaultyDisk, MayLoseANameWhoseDirectoryWasNotSynced) {
   EXPECT_THAT(outcomes(synced_file_only), ElementsAre("no file", "x"));
 }
 
-TEST(FaultyDisk, MayLoseARenameWhoseDirectoryWasNotSynced) {
+TEST(FaultyDisk, MayLoseUnsyncedRename) {
   const auto rename_only = [](FaultyDisk& disk) {
     create_durably(disk, "a", "old");
     create_durably(disk, "b", "new");
@@ -65,7 +65,7 @@ TEST(FaultyDisk, MayLoseARenameWhoseDirectoryWasNotSynced) {
   EXPECT_THAT(outcomes(rename_only), ElementsAre("new", "old"));
 }
 
-TEST(FaultyDisk, LosesUnsyncedSectorsOneByOneButNeverSplitsOne) {
+TEST(FaultyDisk, LosesWholeSectorsIndependently) {
   const std::string old(1024, 'o');
   const auto overwrite = [&](FaultyDisk& disk) {
     create_durably(disk, "a", old);
@@ -93,7 +93,7 @@ TEST(FaultyDisk, MayUndoATruncation) {
   EXPECT_THAT(outcomes(cut), ElementsAre("w", "whole"));
 }
 
-TEST(FaultyDisk, DropsOrKeepsEverythingIfAsked) {
+TEST(FaultyDisk, SupportsDropAllAndKeepAll) {
   for (const auto& [how, expected] : {std::pair(FaultyDisk::PowerLoss::drop_all, "old"),
                                       std::pair(FaultyDisk::PowerLoss::keep_all, "new")}) {
     FaultyDisk disk{Random(1)};
@@ -104,7 +104,7 @@ TEST(FaultyDisk, DropsOrKeepsEverythingIfAsked) {
   }
 }
 
-TEST(FaultyDisk, SyncsNothingAfterASyncFailedHoweverOftenItIsAsked) {
+TEST(FaultyDisk, RetriedSyncDoesNotPersistData) {
   std::set<std::string> seen;
   for (std::uint64_t seed = 0; seed < 300; ++seed) {
     FaultyDisk disk{Random(seed)};
@@ -121,7 +121,7 @@ TEST(FaultyDisk, SyncsNothingAfterASyncFailedHoweverOftenItIsAsked) {
   EXPECT_THAT(seen, ElementsAre("new, then new", "new, then old", "old, then old"));
 }
 
-TEST(FaultyDisk, SyncsALaterWriteAlsoAfterASyncFailed) {
+TEST(FaultyDisk, PersistsRewriteAfterFailedSync) {
   const auto write_again = [](FaultyDisk& disk) {
     create_durably(disk, "a", "old");
     const auto file = disk.open("a", Disk::Open::existing).value();
@@ -134,7 +134,7 @@ TEST(FaultyDisk, SyncsALaterWriteAlsoAfterASyncFailed) {
   EXPECT_THAT(outcomes(write_again), ElementsAre("now"));
 }
 
-TEST(FaultyDisk, SyncsNoNameAfterADirectorySyncFailed) {
+TEST(FaultyDisk, RetriedDirectorySyncDoesNotPersistEntry) {
   const auto sync_again = [](FaultyDisk& disk) {
     const auto file = create(disk, "a");
     ASSERT_TRUE(file->sync().ok());
@@ -145,7 +145,7 @@ TEST(FaultyDisk, SyncsNoNameAfterADirectorySyncFailed) {
   EXPECT_THAT(outcomes(sync_again), ElementsAre("", "no file"));
 }
 
-TEST(FaultyDisk, MayWriteAPartBeforeItFails) {
+TEST(FaultyDisk, FailedWriteMayBePartial) {
   std::set<std::size_t> sizes;
   for (std::uint64_t seed = 0; seed < 100; ++seed) {
     FaultyDisk disk{Random(seed)};
@@ -157,7 +157,7 @@ TEST(FaultyDisk, MayWriteAPartBeforeItFails) {
   EXPECT_THAT(sizes, ElementsAre(0, 1, 2, 3));
 }
 
-TEST(FaultyDisk, RefusesToGrowButNotToOverwriteWhenItIsFull) {
+TEST(FaultyDisk, FullDiskAllowsOnlyOverwrites) {
   FaultyDisk disk{Random(1)};
   const auto file = create(disk, "a");
   ASSERT_TRUE(file->write(0, "abc").ok());
@@ -170,7 +170,7 @@ TEST(FaultyDisk, RefusesToGrowButNotToOverwriteWhenItIsFull) {
   EXPECT_EQ(content(disk, "a"), "ABCd");
 }
 
-TEST(FaultyDisk, CountsItsCapacityOverAllFiles) {
+TEST(FaultyDisk, CapacityCoversAllFiles) {
   FaultyDisk disk{Random(1)};
   disk.set_capacity(10);
   const auto a = create(disk, "a");
@@ -182,19 +182,19 @@ TEST(FaultyDisk, CountsItsCapacityOverAllFiles) {
   EXPECT_TRUE(b->write(4, "5").ok());
 }
 
-TEST(FaultyDisk, ShortensReadsAndFailsThemWhenAsked) {
+TEST(FaultyDisk, InjectsShortReadsAndReadErrors) {
   FaultyDisk disk{Random(1)};
   const auto file = create(disk, "a");
   ASSERT_TRUE(file->write(0, "abc").ok());
   disk.inject(Trouble::short_read, 1);
-  EXPECT_EQ(file->read(0, 3).value(), "abc") << "spared";
+  EXPECT_EQ(file->read(0, 3).value(), "abc") << "skipped";
   EXPECT_LT(file->read(0, 3).value().size(), 3u);
   disk.inject(Trouble::read_error);
   EXPECT_EQ(fault_of(file->read(0, 3)), Fault::failed);
   EXPECT_EQ(file->read(0, 3).value(), "abc");
 }
 
-TEST(FaultyDisk, DiesAtTheStepAskedForAndStaysDead) {
+TEST(FaultyDisk, HaltsAfterGivenStep) {
   FaultyDisk disk{Random(1)};
   const auto file = create(disk, "a");
   disk.halt_after(1);
@@ -206,7 +206,7 @@ TEST(FaultyDisk, DiesAtTheStepAskedForAndStaysDead) {
   EXPECT_EQ(content(disk, "a"), "1");
 }
 
-TEST(FaultyDisk, FlipsTheBitAskedFor) {
+TEST(FaultyDisk, FlipsBit) {
   FaultyDisk disk{Random(1)};
   create_durably(disk, "a", "ab");
   disk.flip_bit("a", 9);
@@ -238,7 +238,7 @@ TEST(FaultyDisk, IsRepeatable) {
   EXPECT_NE(run(7), run(8));
 }
 
-TEST(FaultyDisk, TellsWhatItCountedAndWhatWasSynced) {
+TEST(FaultyDisk, ReportsCountersAndSyncs) {
   FaultyDisk disk{Random(1)};
   std::vector<std::string> synced;
   disk.on_sync([&](const std::string& name) { synced.push_back(name); });

@@ -24,7 +24,7 @@ Result<std::string> FaultyFile::read(std::uint64_t offset, std::size_t bytes) {
 Result<void> FaultyFile::write(std::uint64_t offset, std::string_view bytes) {
   const bool alive = is_alive();
   if (auto error = obstacle(FaultyDisk::Kind::change, "write", Trouble::write_error)) {
-    // A dying process may have written a part; a dead one writes nothing.
+    // The write during which the process halts may be partial; later writes have no effect.
     if (alive) write_part(offset, bytes);
     return Failure{*error};
   }
@@ -76,7 +76,7 @@ std::optional<Error> FaultyFile::obstacle(FaultyDisk::Kind kind, const char* cal
                                           std::optional<Trouble> trouble) {
   if (life_ != disk_.life_)
     return Error{Fault::failed, std::string("cannot ") + call + " " + name_ +
-                                    ": it was opened by a process that died since"};
+                                    ": the file was opened before a crash"};
   return disk_.obstacle(kind, call, name_, trouble);
 }
 

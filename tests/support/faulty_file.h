@@ -19,11 +19,11 @@ class FaultyFile final : public storage::File {
   [[nodiscard]] storage::Result<void> sync() override;
 
  private:
-  // As FaultyDisk::obstacle, and fails too if the process that opened this file has died since.
+  // Like FaultyDisk::check_fault(), but also fails if the file was opened before the last crash.
   std::optional<storage::Error> obstacle(FaultyDisk::Kind kind, const char* call,
                                          std::optional<Trouble> trouble);
   [[nodiscard]] bool is_alive() const;
-  // A random part from the front.
+  // Writes a random prefix of `bytes`.
   void write_part(std::uint64_t offset, std::string_view bytes);
 
   FaultyDisk& disk_;

@@ -1,4 +1,4 @@
-// As when clients have taken all the files that a process may open.
+// Simulates file descriptor exhaustion.
 #pragma once
 
 #include <fcntl.h>
@@ -9,16 +9,16 @@
 
 namespace vow::testing {
 
-// While it lives, this process can open no file.
+// Prevents the process from opening files during its lifetime.
 class NoFileLeft {
  public:
   NoFileLeft() {
-    VOW_CHECK(::getrlimit(RLIMIT_NOFILE, &before_) == 0, "no limit of open files is told");
+    VOW_CHECK(::getrlimit(RLIMIT_NOFILE, &before_) == 0, "getrlimit failed");
     const int lowest_free = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
     ::close(lowest_free);
     rlimit limit = before_;
     limit.rlim_cur = static_cast<rlim_t>(lowest_free);
-    VOW_CHECK(::setrlimit(RLIMIT_NOFILE, &limit) == 0, "the limit of open files stays");
+    VOW_CHECK(::setrlimit(RLIMIT_NOFILE, &limit) == 0, "setrlimit failed");
   }
   ~NoFileLeft() { ::setrlimit(RLIMIT_NOFILE, &before_); }
   NoFileLeft(const NoFileLeft&) = delete;

@@ -55,13 +55,13 @@ void FileImage::forsake() {
 }
 
 void FileImage::lose_power(Random& random, double survival) {
-  // Back to what the last sync promised, remembering the sectors as each change had left them.
+  // Undo all changes, saving the sectors as each change left them.
   std::vector<std::string> sectors(changes_.size());
   for (std::size_t i = changes_.size(); i-- > 0;) {
     sectors[i] = sectors_of(changes_[i]);
     undo(changes_[i]);
   }
-  // And forward again, with those that survive.
+  // Redo the changes that survive.
   std::uint64_t size_surviving = size();
   for (std::size_t i = 0; i < changes_.size(); ++i) {
     const Change& change = changes_[i];

@@ -1,7 +1,7 @@
-// The bytes of one file: as every process sees them, and as the disk may hold them after the power went.
+// The contents of a simulated file, with power-loss semantics.
 //
-// The page cache is `bytes_`; what a power loss can take back are `changes_`, the undo log since the last
-// sync. A write costs its own size, never the file's.
+// `bytes_` is the page cache, and `changes_` is the undo log since the last sync. The cost of a write is
+// proportional to its own size, not the file's.
 #pragma once
 
 #include <cstdint>
@@ -13,16 +13,16 @@
 
 namespace vow::testing {
 
-// What became of a change that only the page cache was sure of.
+// The durability of a change in the page cache.
 enum class Standing : std::uint8_t {
   pending,   // not synced yet
-  forsaken,  // its sync failed: the kernel counts it as clean, no later sync will carry it
-  durable,   // synced, but after a forsaken one, so that it must stay in the undo log
+  forsaken,  // its sync failed; the kernel marked it clean, so later syncs skip it
+  durable,   // synced, but kept in the undo log because it follows an abandoned change
 };
 
 class FileImage {
  public:
-  // A disk writes sectors of this size whole or not at all.
+  // The unit of atomic writes.
   static constexpr std::uint64_t sector_bytes = 512;
 
   [[nodiscard]] const std::string& bytes() const { return bytes_; }
@@ -32,12 +32,11 @@ class FileImage {
   void write(std::uint64_t offset, std::string_view bytes);
   void truncate(std::uint64_t size);
   void sync();
-  // A sync failed: everything pending stays visible but is forsaken.
+  // Records a failed sync: pending changes stay visible but are abandoned.
   void forsake();
-  // Each sector of each change that is not durable, and each change of the size, survives with this
-  // probability. Bytes within the size that no surviving sector ever held are zeros.
+  // Keeps each non-durable sector and size change with probability `survival`. Gaps read as zeros.
   void lose_power(Random& random, double survival);
-  // In what is seen now; undone if it hits a pending write that a power loss takes back.
+  // Flips a visible bit. A power loss undoes the flip if it reverts a pending write to that bit.
   void flip_bit(std::uint64_t bit);
 
  private:
@@ -47,7 +46,7 @@ class FileImage {
     std::uint64_t length = 0;
     std::uint64_t size_before = 0;
     std::uint64_t size_after = 0;
-    std::string before;  // the bytes that it overwrote or cut off, from offset on
+    std::string before;  // the overwritten or truncated bytes, starting at `offset`
     Standing standing = Standing::pending;
   };
 

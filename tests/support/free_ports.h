@@ -1,5 +1,5 @@
-// Ports for servers that must know each other's before they start, or that start again at the same one. They
-// are this process's until it ends.
+// Reserves ports until the process exits, for servers that need their addresses in advance or restart on the
+// same port.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// An HTTP server on a port of the loopback, for as long as the object lives.
+// An in-process HTTP server on loopback.
 #pragma once
 
 #include <cstdint>
@@ -64,7 +64,7 @@ class HttpService {
   static Poco::Net::HTTPServerParams* params() {
     auto* const params = new Poco::Net::HTTPServerParams;
     params->setMaxQueued(1'000);
-    params->setThreadIdleTime(Poco::Timespan(0, 100'000));  // the destructor may have to wait as long
+    params->setThreadIdleTime(Poco::Timespan(0, 100'000));  // bounds the wait in the destructor
     return params;
   }
 

@@ -33,13 +33,13 @@ double value_of(const std::vector<services::Metric>& metrics, const std::string&
 }  // namespace
 
 CellInProcess::CellInProcess(std::size_t nodes, const std::string& directory, const Adjust& adjust)
-    : directory_(fmt::format("{}/cell-{}", directory, ::getpid())),
+    : directory_(fmt::format("{}/cluster-{}", directory, ::getpid())),
       adjust_(adjust),
       ports_(free_ports(2 * nodes)) {
   std::filesystem::remove_all(directory_);
   std::filesystem::create_directories(directory_);
   nodes_.resize(nodes);
-  // Each waits for the others.
+  // Start in parallel, because each node waits for the others.
   std::vector<std::thread> starting;
   for (std::size_t i = 0; i < nodes; ++i) starting.emplace_back([this, i] { start(i); });
   for (std::thread& each : starting) each.join();
@@ -54,7 +54,7 @@ CellInProcess::~CellInProcess() {
 
 server::ServeConfig CellInProcess::config_of(std::size_t nth) const {
   auto defaults = cli::resolve({{"node.data", fmt::format("{}/{}", directory_, nth), "this program"}});
-  if (!defaults) throw std::runtime_error("the defaults of the configuration are refused");
+  if (!defaults) throw std::runtime_error("the default configuration is invalid");
   server::ServeConfig config = defaults->config;
   config.client.listen = config.client.advertise = loopback(ports_[2 * nth + 1]);
   config.http.listen = config.http.advertise = loopback(0);
@@ -88,7 +88,7 @@ server::NodeProcess& CellInProcess::leader() {
     }
     std::this_thread::sleep_for(1ms);
   }
-  throw std::runtime_error("the cell has no leader");
+  throw std::runtime_error("the cluster has no leader");
 }
 
 std::size_t CellInProcess::stop_leader() {
@@ -125,7 +125,7 @@ void CellInProcess::on_loop(const std::function<void(services::Coordinator&)>& t
         task(coordinator);
         done.set_value();
       })) {
-    throw std::runtime_error("the leader's loop takes nothing more on");
+    throw std::runtime_error("the leader's loop rejected the task");
   }
   finished.get();
 }

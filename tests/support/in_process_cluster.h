@@ -1,5 +1,4 @@
-// A cell of real nodes in this process, each with its stores in a directory of its own, as `vow serve` runs
-// them.
+// An in-process cluster of real nodes, each with its own data directory.
 #pragma once
 
 #include <atomic>
@@ -16,28 +15,27 @@ namespace vow::testing {
 class CellInProcess {
  public:
   using Adjust = std::function<void(server::ServeConfig&)>;
-  // Directories are made in `directory`, and removed at the end. Throws if the cell does not come up.
+  // Creates temporary data directories in `directory`. Throws if the cluster does not start.
   CellInProcess(
       std::size_t nodes, const std::string& directory, const Adjust& adjust = [](server::ServeConfig&) {});
   ~CellInProcess();
 
-  // Who leads and answers; waits for it.
+  // Waits for a leader that is ready to serve.
   [[nodiscard]] server::NodeProcess& leader();
   [[nodiscard]] std::uint16_t leader_port();
-  // Where clients may call, of all nodes; the same as long as the cell lives.
+  // Returns the client addresses of all nodes, which stay the same across restarts.
   [[nodiscard]] std::vector<std::string> addresses() const;
-  // Ends the one that leads, as it is; start() brings it back.
+  // Stops the leader without draining, and returns its index for start().
   [[nodiscard]] std::size_t stop_leader();
   void stop(std::size_t nth) { nodes_[nth].reset(); }
   void start(std::size_t nth);
-  // Ends a node and starts it again with what is on its disk; how long that took until it answered as leader,
-  // in a cell of one.
+  // Restarts the node of a single-node cluster and returns the time until it serves as leader.
   double restart_ms();
 
   struct Figures {
-    std::uint64_t records = 0;  // commands of the replicated log that the leader applied
+    std::uint64_t records = 0;  // log commands applied by the leader
     std::uint64_t record_bytes = 0;
-    std::uint64_t log_syncs = 0;  // of the leader
+    std::uint64_t log_syncs = 0;  // on the leader
     std::uint64_t unfinished = 0;
     std::uint64_t finished = 0;
     std::uint64_t votes = 0;
@@ -52,7 +50,7 @@ class CellInProcess {
 
   std::string directory_;
   Adjust adjust_;
-  std::vector<std::uint16_t> ports_;  // two of each node: for peers and for clients
+  std::vector<std::uint16_t> ports_;  // peer and client port of each node
   std::vector<std::unique_ptr<server::NodeProcess>> nodes_;
   std::atomic<bool> never_{false};
 };

@@ -32,20 +32,19 @@ std::string find_program(const std::string& name) {
   throw std::runtime_error(name + " was not found: install the Debian package mariadb-server");
 }
 
-// Whom the server runs as: it refuses to be root. Null: as whoever runs the test.
+// Returns a non-root user, as the server requires, or null if the current user is not root.
 const passwd* unprivileged_user() {
   if (::geteuid() != 0) return nullptr;
   const passwd* user = ::getpwnam("mysql");
   return user != nullptr ? user : ::getpwnam("nobody");
 }
 
-// In the child: gives up all privileges, and asks to be killed with the parent, which a change of user would
-// undo.
+// Drops privileges in the child, then sets the parent-death signal, which a change of user would clear.
 void become(const passwd* user, pid_t parent) {
   const bool has_become = user == nullptr || (::setgroups(0, nullptr) == 0 && ::setgid(user->pw_gid) == 0 &&
                                               ::setuid(user->pw_uid) == 0);
   if (!has_become || ::prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || ::getppid() != parent) ::_exit(126);
-  ::setpgid(0, 0);  // Ctrl-C is for its owner, which may still need it
+  ::setpgid(0, 0);  // Ctrl-C must not stop the server before its owner is done
 }
 
 pid_t spawn(const std::vector<std::string>& command, const std::string& log, const passwd* user) {
@@ -82,7 +81,7 @@ MysqlServer::MysqlServer(Options options) : options_(std::move(options)) {
   install();
   start();
   if (!is_mysql()) return;
-  // MariaDB's administrator may come over the loopback too.
+  // Allow root over loopback, as MariaDB does.
   MYSQL* const on = connect();
   for (const char* each :
        {"CREATE USER root@'127.0.0.1'", "GRANT ALL ON *.* TO root@'127.0.0.1' WITH GRANT OPTION"}) {
@@ -96,16 +95,16 @@ MysqlServer::~MysqlServer() {
   if (is_running()) kill();
 }
 
-// MySQL's program may be where only root can read, and it may be root if it is told so.
+// The MySQL binary may be readable only by root, and can run as root with --user=root.
 const passwd* MysqlServer::user() const { return is_mysql() ? nullptr : unprivileged_user(); }
 
 void MysqlServer::install() {
   if (const passwd* const owner = user()) {
     if (::chown(folder_.path().c_str(), owner->pw_uid, owner->pw_gid) != 0) {
-      throw std::runtime_error("the folder of the server cannot be given to " + std::string(owner->pw_name));
+      throw std::runtime_error("cannot chown the server directory to " + std::string(owner->pw_name));
     }
   }
-  // A server empties its folder of temporary tables as it starts: one of many servers needs one of its own.
+  // A server clears its tmpdir at startup, so each server needs its own.
   std::vector<std::string> command = {is_mysql() ? options_.mysqld : find_program("mariadb-install-db"),
                                       "--no-defaults", "--datadir=" + data(), "--tmpdir=" + folder_.path(),
                                       "--innodb-buffer-pool-size=16M"};
@@ -119,7 +118,7 @@ void MysqlServer::install() {
   int status = 0;
   while (::waitpid(installer, &status, 0) == -1 && errno == EINTR) {
   }
-  if (status != 0) throw std::runtime_error(command[0] + " could not make the data:\n" + content_of(log()));
+  if (status != 0) throw std::runtime_error(command[0] + " failed to initialize the data directory:\n" + content_of(log()));
 }
 
 void MysqlServer::start() {
@@ -155,9 +154,9 @@ void MysqlServer::wait_until_it_answers() {
     if (has_ended || Clock::now() > deadline) {
       if (!has_ended) kill();
       server_ = 0;
-      throw std::runtime_error("the server does not start:\n" + content_of(log()));
+      throw std::runtime_error("the server failed to start:\n" + content_of(log()));
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));  // nothing tells that it listens
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));  // there is no readiness notification
   }
 }
 
@@ -173,14 +172,14 @@ void MysqlServer::stop() {
 }
 
 void MysqlServer::kill() {
-  if (server_ <= 0) return;  // it would be this process's own group
+  if (server_ <= 0) return;  // pid 0 would signal this process's group
   ::kill(server_, SIGKILL);
   wait_for_end();
 }
 
 void MysqlServer::freeze() {
   ::kill(server_, SIGSTOP);
-  // Until all of its threads have stopped, it may still answer.
+  // The server may respond until all of its threads have stopped.
   while (::waitpid(server_, nullptr, WUNTRACED) == -1 && errno == EINTR) {
   }
 }
@@ -202,7 +201,7 @@ std::string MysqlServer::new_database() {
   const bool is_made =
       connection != nullptr && ::mysql_query(connection, ("CREATE DATABASE " + name).c_str()) == 0;
   if (connection != nullptr) ::mysql_close(connection);
-  if (!is_made) throw std::runtime_error("the database " + name + " could not be made");
+  if (!is_made) throw std::runtime_error("cannot create database " + name);
   return name;
 }
 

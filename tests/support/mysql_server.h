@@ -1,6 +1,6 @@
-// A real server of a test's own, of MariaDB, or of MySQL if the environment's VOW_MYSQLD names its program: its data in a
-// temporary folder, on a unix socket there and on a free port of the loopback, with small buffers. It ends with its owner, and
-// with the test program if that is killed.
+// A private MariaDB server for a test, or a MySQL server if VOW_MYSQLD names its binary. It uses a temporary
+// directory, a Unix socket, a free loopback port and small buffers. It stops on destruction, or when the test
+// process is killed.
 #pragma once
 
 #include <cstdint>
@@ -20,33 +20,33 @@ class MysqlServer {
  public:
   struct Options {
     int innodb_flush_log_at_trx_commit = 1;
-    std::vector<std::string> arguments;  // more of the server's own
+    std::vector<std::string> arguments;  // additional server arguments
     TemporaryDirectory::In data = TemporaryDirectory::In::memory;
-    std::string mysqld = mysqld_of_environment();  // MySQL's own program; empty: MariaDB
+    std::string mysqld = mysqld_of_environment();  // path of the MySQL binary; empty for MariaDB
   };
 
   [[nodiscard]] static std::string mysqld_of_environment();
-  // Of the servers that are made without a program.
+  // Returns true if servers with default options run MariaDB.
   [[nodiscard]] static bool is_mariadb() { return mysqld_of_environment().empty(); }
 
-  // Makes the data and starts the server; throws std::runtime_error with the server's own words if it cannot.
+  // Initializes and starts the server. Throws std::runtime_error with the server's log on failure.
   MysqlServer() : MysqlServer(Options()) {}
   explicit MysqlServer(Options options);
   ~MysqlServer();
   MysqlServer(const MysqlServer&) = delete;
   MysqlServer& operator=(const MysqlServer&) = delete;
 
-  // Returns once it accepts connections, with the data as they were left.
+  // Starts the server on the existing data, and waits until it accepts connections.
   void start();
-  // As an operator would.
+  // Shuts the server down cleanly.
   void stop();
-  // As a loss of power of the process would; its data are what it had written.
+  // Kills the server with SIGKILL.
   void kill();
   void restart() {
     kill();
     start();
   }
-  // It answers nothing until it may go on.
+  // Suspends the server until thaw().
   void freeze();
   void thaw();
 
@@ -54,14 +54,14 @@ class MysqlServer {
   [[nodiscard]] pid_t process() const { return server_; }
   [[nodiscard]] const std::string& socket() const { return socket_; }
   [[nodiscard]] std::uint16_t port() const { return port_; }
-  // The administrator; the password is empty. Null: it does not answer.
+  // Connects as root, without a password. Returns null on failure.
   [[nodiscard]] MYSQL* connect(const std::string& database = {}) const;
-  // A database that no other test has.
+  // Creates a database with a unique name.
   [[nodiscard]] std::string new_database();
 
  private:
   [[nodiscard]] bool is_mysql() const { return !options_.mysqld.empty(); }
-  // Whom the server runs as; null: as whoever runs the test.
+  // Returns the user that the server runs as, or null for the current user.
   [[nodiscard]] const passwd* user() const;
   void install();
   void wait_until_it_answers();

@@ -1,4 +1,4 @@
-// What tests may expect of the server they start.
+// Tests of the MysqlServer fixture.
 #include "tests/support/mysql_server.h"
 
 #include <filesystem>
@@ -26,7 +26,7 @@ std::string answer(MYSQL* on, const std::string& query) {
   return row == nullptr || row[0] == nullptr ? "" : row[0];
 }
 
-TEST(MysqlServer, KeepsItsDataWhenItIsKilledStoppedAndStartedAgain) {
+TEST(MysqlServer, KeepsDataAcrossKillAndRestart) {
   MysqlServer server;
   const std::string database = server.new_database();
   const Connection first(server.connect(database));
@@ -44,7 +44,7 @@ TEST(MysqlServer, KeepsItsDataWhenItIsKilledStoppedAndStartedAgain) {
   EXPECT_EQ(answer(third.get(), "SELECT COUNT(*) FROM t"), "1");
 }
 
-TEST(MysqlServer, IsSetUpAsAskedAndListensOnTheLoopbackAlone) {
+TEST(MysqlServer, AppliesOptionsAndListensOnLoopback) {
   const MysqlServer server({.innodb_flush_log_at_trx_commit = 2, .arguments = {"--max-connections=17"}});
   const Connection connection(server.connect());
   EXPECT_EQ(answer(connection.get(), "SELECT @@innodb_flush_log_at_trx_commit"), "2");
@@ -53,12 +53,12 @@ TEST(MysqlServer, IsSetUpAsAskedAndListensOnTheLoopbackAlone) {
   EXPECT_EQ(answer(connection.get(), "SELECT @@port"), std::to_string(server.port()));
 }
 
-TEST(MysqlServer, GivesEachTestADatabaseOfItsOwn) {
+TEST(MysqlServer, CreatesUniqueDatabases) {
   MysqlServer server;
   EXPECT_NE(server.new_database(), server.new_database());
 }
 
-TEST(MysqlServer, SaysInItsOwnWordsWhyItDoesNotStart) {
+TEST(MysqlServer, ReportsServerLogOnStartFailure) {
   try {
     const MysqlServer server({.arguments = {"--no-such-option"}});
     FAIL() << "it started";
@@ -67,7 +67,7 @@ TEST(MysqlServer, SaysInItsOwnWordsWhyItDoesNotStart) {
   }
 }
 
-TEST(MysqlServer, LeavesNothingBehind) {
+TEST(MysqlServer, RemovesDataDirectory) {
   std::string folder;
   {
     const MysqlServer server;

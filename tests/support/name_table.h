@@ -1,4 +1,4 @@
-// The names in one directory: as every process sees them, and as the disk may hold them after the power went.
+// The entries of a simulated directory, with power-loss semantics.
 #pragma once
 
 #include <cstdint>
@@ -17,28 +17,27 @@ class NameTable {
   using Names = std::map<std::string, std::shared_ptr<FileImage>>;
 
   NameTable() = default;
-  // Deep: the copy shares no file with the original.
+  // Makes a deep copy.
   NameTable(const NameTable& other);
   NameTable& operator=(const NameTable& other);
 
   [[nodiscard]] const Names& names() const { return visible_; }
-  // Null if there is none.
+  // Returns null if there is no such file.
   [[nodiscard]] std::shared_ptr<FileImage> find(const std::string& name) const;
 
   std::shared_ptr<FileImage> create(const std::string& name);
   void rename(const std::string& from, const std::string& to);
   void remove(const std::string& name);
   void sync();
-  // A sync failed: everything pending stays visible but is forsaken.
+  // Records a failed sync: pending changes stay visible but are abandoned.
   void forsake();
-  // Each change of a name that is not durable survives with this probability, whatever became of those before
-  // it.
+  // Keeps each non-durable change independently with probability `survival`.
   void lose_power(Random& random, double survival);
 
  private:
   struct Change {
-    std::string gone;  // the name that ends here, if any
-    std::string here;  // the name that begins here, if any
+    std::string gone;  // empty if none
+    std::string here;  // empty if none
     std::shared_ptr<FileImage> file;
     Standing standing = Standing::pending;
   };

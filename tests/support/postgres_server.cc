@@ -45,7 +45,7 @@ std::string newest_binaries() {
     newest_version = version;
     newest = (each.path() / "bin").string();
   }
-  VOW_CHECK(!newest.empty(), "there is no PostgreSQL server in {}: install the Debian package `{}`",
+  VOW_CHECK(!newest.empty(), "no PostgreSQL server found in {}: install the Debian package `{}`",
             "/usr/lib/postgresql", "postgresql");
   return newest;
 }
@@ -60,7 +60,7 @@ const passwd* other_user() {
   return other;
 }
 
-// In the kernel's own words: parent and state; {-1, 'X'} once it is gone.
+// A process's parent and state from /proc; {-1, 'X'} if it does not exist.
 struct ProcessStatus {
   ::pid_t parent = -1;
   char state = 'X';
@@ -103,15 +103,15 @@ PostgresServer::PostgresServer(const PostgresSettings& settings) : PostgresServe
 
 PostgresServer::PostgresServer(const PostgresSettings& settings, const PostgresServer* primary)
     : folder_(settings.data), settings_(settings), binaries_(newest_binaries()), port_(free_port()) {
-  // Children of a killed server are left to the nearest such ancestor.
+  // Adopt the children of a killed server, so that they can be reaped.
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   make_data(primary);
-  // The copy says where its primary is: what is given at the start counts for more.
+  // Override the primary_conninfo that pg_basebackup wrote, so that the standby does not stream.
   if (primary != nullptr) settings_.others["primary_conninfo"] = "";
   start();
 }
 
-// A killed server would leave its shared memory behind, and a machine has room for only 4,096 such segments.
+// Uses SIGQUIT because SIGKILL would leak a shared memory segment, of which a machine has only 4,096.
 PostgresServer::~PostgresServer() {
   if (!is_running()) return;
   ::kill(postmaster_, SIGQUIT);
@@ -132,7 +132,7 @@ void PostgresServer::make_data(const PostgresServer* primary) {
                "--wal-method=fetch",         "--write-recovery-conf"};
   command.push_back("--no-sync");
   const int status = wait_for(run(command));
-  VOW_CHECK(WIFEXITED(status) && WEXITSTATUS(status) == 0, "no data could be made for PostgreSQL: {}", log());
+  VOW_CHECK(WIFEXITED(status) && WEXITSTATUS(status) == 0, "cannot initialize the PostgreSQL data directory: {}", log());
 }
 
 ::pid_t PostgresServer::run(const std::vector<std::string>& command) const {
@@ -146,8 +146,8 @@ void PostgresServer::make_data(const PostgresServer* primary) {
   VOW_CHECK(child != -1, "fork failed: error {}", errno);
   if (child != 0) return child;
   if (as != nullptr && (::setgid(as->pw_gid) != 0 || ::setuid(as->pw_uid) != 0)) ::_exit(126);
-  ::setpgid(0, 0);  // Ctrl-C is for its owner, which may still need it
-  // A test that dies takes its server with it. To be said after setuid(), which forgets it.
+  ::setpgid(0, 0);  // Ctrl-C must not stop the server before its owner is done
+  // Stop the server if the test dies. This must follow setuid(), which clears the setting.
   ::prctl(PR_SET_PDEATHSIG, SIGQUIT);
   if (::getppid() != parent) ::_exit(126);
   const int output = ::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
@@ -162,7 +162,7 @@ void PostgresServer::make_data(const PostgresServer* primary) {
 }
 
 void PostgresServer::start(const PostgresSettings& settings) {
-  VOW_CHECK(!is_running(), "the server runs already, as process {}", postmaster_);
+  VOW_CHECK(!is_running(), "the server is already running as process {}", postmaster_);
   settings_ = settings;
   std::vector<std::string> command{binaries_ + "/postgres", "-D", data(),        "-p",
                                    std::to_string(port_),   "-k", folder_.path()};
@@ -201,26 +201,26 @@ void PostgresServer::stop() {
 
 void PostgresServer::kill() {
   if (!is_running()) return;
-  // Stopped first, it starts no more children, and takes no child's end for a crash to recover from. Until it
-  // is seen to have stopped, it may be starting one.
+  // Suspend the postmaster and wait for that, so that it neither forks more children nor starts crash
+  // recovery when they die.
   ::kill(postmaster_, SIGSTOP);
   const int status = wait_for(postmaster_, WUNTRACED);
-  VOW_CHECK(WIFSTOPPED(status), "the server that was to be killed had ended by itself: {}", log());
+  VOW_CHECK(WIFSTOPPED(status), "the server exited before it was killed: {}", log());
   const std::vector<::pid_t> children = children_of(postmaster_);
   for (const ::pid_t child : children) ::kill(child, SIGKILL);
   ::kill(postmaster_, SIGKILL);
   wait_for(postmaster_);
   postmaster_ = -1;
-  for (const ::pid_t child : children) wait_for(child);  // left to this process, see the constructor
-  // While one of them lives, the next server would refuse to start.
+  for (const ::pid_t child : children) wait_for(child);  // adopted by this process; see the constructor
+  // A new server refuses to start while any old process remains.
   VOW_CHECK(comes_true([&] { return std::all_of(children.begin(), children.end(), is_gone); }),
-            "processes of a killed PostgreSQL server are still there: {}", children.size());
+            "processes of a killed PostgreSQL server are still running: {}", children.size());
 }
 
 void PostgresServer::promote() {
   pqxx::connection connection(dsn());
   const bool leads = pqxx::nontransaction(connection).exec("select pg_promote()")[0][0].as<bool>();
-  VOW_CHECK(leads, "the standby does not take over: {}", log());
+  VOW_CHECK(leads, "standby promotion failed: {}", log());
 }
 
 std::string PostgresServer::dsn(const std::string& database) const {
@@ -239,7 +239,7 @@ std::string PostgresServer::socket_dsn(const std::string& database) const {
 std::string PostgresServer::new_database() {
   std::string name = "test_" + std::to_string(++databases_);
   pqxx::connection connection(dsn());
-  // From version 15 on the whole template would be written to the log too.
+  // From version 15, the default strategy would write the whole template to the WAL.
   const std::string how = connection.server_version() >= 150'000 ? " strategy file_copy" : "";
   pqxx::nontransaction(connection).exec("create database " + name + how);
   return name;

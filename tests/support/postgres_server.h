@@ -1,6 +1,6 @@
-// A PostgreSQL server of a test's own: in a temporary folder, on loopback, gone at the end.
+// A private PostgreSQL server for tests, on loopback and in a temporary directory.
 //
-// Start-up takes a second, so the tests of one program share one server, each with a database of its own.
+// Startup takes a second, so the tests of a program share one server and use separate databases.
 #pragma once
 
 #include <chrono>
@@ -23,52 +23,52 @@ struct PostgresSettings {
   TemporaryDirectory::In data = TemporaryDirectory::In::memory;
 };
 
-// Not thread-safe. Fails a check, with words on what to do, if the server cannot be run.
+// Not thread-safe. Fails a check with a diagnostic if the server cannot run.
 class PostgresServer {
  public:
   explicit PostgresServer(const PostgresSettings& settings = {});
-  // A standby to which all has come that `primary` has now, and nothing comes any more.
+  // Creates a standby with the current data of `primary`. It receives no further changes.
   [[nodiscard]] static PostgresServer standby_of(const PostgresServer& primary) {
     return PostgresServer(primary.settings_, &primary);
   }
-  // Nothing of it is left running.
+  // Stops all server processes.
   ~PostgresServer();
 
-  // Waits until it accepts connections.
+  // Starts the server and waits until it accepts connections.
   void start(const PostgresSettings& settings);
   void start() { start(settings_); }
-  // In order, and at once: sessions are closed, what is not committed is rolled back.
+  // Performs a fast shutdown, which closes sessions and rolls back open transactions.
   void stop();
-  // All of its processes end where they are.
+  // Kills all server processes with SIGKILL.
   void kill();
   void restart(const PostgresSettings& settings) {
     stop();
     start(settings);
   }
-  // Of a standby: it takes over, with what has come to it.
+  // Promotes a standby.
   void promote();
 
   [[nodiscard]] bool is_running() const { return postmaster_ != -1; }
   [[nodiscard]] ::pid_t process() const { return postmaster_; }
-  // A connection string, over TCP or the unix socket.
+  // Return connection strings for TCP and for the Unix socket.
   [[nodiscard]] std::string dsn(const std::string& database = "postgres") const;
   [[nodiscard]] std::string socket_dsn(const std::string& database = "postgres") const;
   [[nodiscard]] std::string url(const std::string& database) const;
-  // An empty database with a name of its own.
+  // Creates an empty database with a unique name.
   [[nodiscard]] std::string new_database();
   [[nodiscard]] std::string log() const;
 
   static constexpr const char* user = "vow";
 
  private:
-  // `primary`: null if it is none's standby.
+  // `primary` is null unless the server is a standby.
   PostgresServer(const PostgresSettings& settings, const PostgresServer* primary);
 
   void make_data(const PostgresServer* primary);
   [[nodiscard]] bool accepts_connections() const;
   [[nodiscard]] std::string data() const { return folder_.path() + "/data"; }
   [[nodiscard]] std::string log_path() const { return folder_.path() + "/log"; }
-  // As a user that PostgreSQL agrees to run as.
+  // Spawns `command` as a non-root user.
   [[nodiscard]] ::pid_t run(const std::vector<std::string>& command) const;
 
   TemporaryDirectory folder_;

@@ -17,19 +17,19 @@ std::string ask(const std::string& dsn, const std::string& sql) {
   return result.empty() ? "" : result[0][0].as<std::string>();
 }
 
-// In a container not even root may look at another user's.
+// EACCES counts as existing: in a container, even root may not inspect another user's segment.
 bool segment_exists(int id) {
   ::shmid_ds about{};
   return ::shmctl(id, IPC_STAT, &about) == 0 || errno == EACCES;
 }
 
-TEST(PostgresServer, AcceptsConnectionsOverBothWays) {
+TEST(PostgresServer, AcceptsTcpAndUnixConnections) {
   const PostgresServer server;
   EXPECT_EQ(ask(server.dsn(), "select 1"), "1");
   EXPECT_EQ(ask(server.socket_dsn(), "select 1"), "1");
 }
 
-TEST(PostgresServer, TakesSettingsAtEachStart) {
+TEST(PostgresServer, AppliesSettingsOnRestart) {
   PostgresServer server({.prepared_max = 3});
   EXPECT_EQ(ask(server.dsn(), "show max_prepared_transactions"), "3");
   server.restart({.prepared_max = 0, .fsync = false, .others = {{"work_mem", "1MB"}}});
@@ -38,7 +38,7 @@ TEST(PostgresServer, TakesSettingsAtEachStart) {
   EXPECT_EQ(ask(server.dsn(), "show work_mem"), "1MB");
 }
 
-TEST(PostgresServer, KeepsWhatIsCommittedWhenKilled) {
+TEST(PostgresServer, KeepsCommittedDataWhenKilled) {
   PostgresServer server;
   const std::string dsn = server.dsn(server.new_database());
   ask(dsn, "create table t as select 7 as a");
@@ -48,7 +48,7 @@ TEST(PostgresServer, KeepsWhatIsCommittedWhenKilled) {
   EXPECT_EQ(ask(dsn, "select a from t"), "7");
 }
 
-TEST(PostgresServer, LeavesNoProcessNoFolderAndNoSharedMemory) {
+TEST(PostgresServer, CleansUpProcessDirectoryAndSharedMemory) {
   ::pid_t process = -1;
   std::string folder;
   int segment = 0;
@@ -67,7 +67,7 @@ TEST(PostgresServer, LeavesNoProcessNoFolderAndNoSharedMemory) {
   EXPECT_FALSE(std::filesystem::exists(folder));
 }
 
-TEST(PostgresServer, GivesEachTestADatabaseOfItsOwn) {
+TEST(PostgresServer, CreatesUniqueDatabases) {
   PostgresServer server;
   const std::string one = server.new_database();
   ask(server.dsn(one), "create table t (a int)");

@@ -1,4 +1,4 @@
-// A coordinator that does as the test says, and a real thread as its loop.
+// A scriptable fake coordinator, and a loop that runs on a real thread.
 #pragma once
 
 #include <condition_variable>
@@ -13,7 +13,7 @@
 
 namespace vow::testing {
 
-// What a test does not script is answered with `taken`, or an empty success.
+// Unscripted calls return `accepted` or an empty success.
 class ScriptedCoordinator : public services::Coordinator,
                             public services::SessionApi,
                             public services::TxnApi,
@@ -108,7 +108,7 @@ class ScriptedCoordinator : public services::Coordinator,
   }
   services::MemberAddresses leader() const override { return leader_at; }
 
-  // What people are shown, and operators do: for who overrides it.
+  // Inspection and admin calls. Subclasses override them as needed.
   std::vector<services::TransactionShown> list_transactions(
       const services::TransactionFilter&) const override {
     return {};
@@ -124,7 +124,7 @@ class ScriptedCoordinator : public services::Coordinator,
   std::vector<services::SessionShown> list_sessions() const override { return {}; }
   std::vector<services::ResourceShown> list_resources() const override { return {}; }
   const node::Node& node() const override {
-    check_failed(__FILE__, __LINE__, "node()", "there is none behind a scripted coordinator");
+    check_failed(__FILE__, __LINE__, "node()", "a scripted coordinator has no node");
   }
   bool is_leading() const override { return true; }
   std::map<NodeId, services::MemberAddresses> members() const override { return {}; }
@@ -198,8 +198,8 @@ class ThreadLoop final : public services::Loop {
 
   services::Coordinator& coordinator_;
   const std::size_t tasks_max_;
-  std::vector<std::function<void()>> hooks_;  // the thread's own, once it runs
-  mutable std::mutex mutex_;                  // guards what follows
+  std::vector<std::function<void()>> hooks_;  // used only by the thread once it has started
+  mutable std::mutex mutex_;                  // guards the members below
   std::condition_variable wake_;
   std::vector<std::function<void(services::Coordinator&)>> tasks_;
   std::size_t tasks_run_ = 0;

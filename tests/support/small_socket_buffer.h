@@ -1,4 +1,4 @@
-// For a client that does not read what it is sent: the system takes a hundred kilobytes for it, not some megabytes.
+// Limits kernel buffering to about 100 KB instead of megabytes, for clients that do not read.
 #pragma once
 
 #include <netinet/in.h>
@@ -7,11 +7,10 @@
 
 namespace vow::testing {
 
-// Before it connects.
+// Must be called before connect().
 inline void leave_little_room(int socket, int receive_bytes) {
   ::setsockopt(socket, SOL_SOCKET, SO_RCVBUF, &receive_bytes, sizeof receive_bytes);
-  const int segment_bytes =
-      536;  // the other side keeps room for ten, and those of the loopback interface are large
+  const int segment_bytes = 536;  // the sender buffers ten segments, and loopback segments are large
   ::setsockopt(socket, IPPROTO_TCP, TCP_MAXSEG, &segment_bytes, sizeof segment_bytes);
 }
 

@@ -14,7 +14,7 @@ using storage::Fault;
 namespace {
 
 struct OpenFile {
-  sqlite3_file base{};  // first: SQLite sees only this
+  sqlite3_file base{};  // must be first; SQLite sees only this member
   SqliteVfs* vfs = nullptr;
   std::string name;
   std::unique_ptr<storage::File> file;
@@ -65,7 +65,7 @@ struct SqliteVfsCalls {
     return sync_directory != 0 ? code_of(disk.sync_directory(), SQLITE_IOERR_DIR_FSYNC) : SQLITE_OK;
   }
 
-  // As on Unix, a file "exists" for SQLite if there is something in it.
+  // As in the Unix VFS, an empty file does not count as existing.
   static int access(sqlite3_vfs* vfs, const char* name, int, int* answer) {
     *answer = 0;
     const auto exists = self(vfs).disk_.exists(name);
@@ -156,7 +156,7 @@ struct SqliteVfsCalls {
   }
   static int control(sqlite3_file*, int, void*) { return SQLITE_NOTFOUND; }
   static int sector_size(sqlite3_file*) { return 4096; }
-  // A sector is written wholly or not: what a write does not cover, it does not harm.
+  // A write never damages bytes outside its range.
   static int characteristics(sqlite3_file*) { return SQLITE_IOCAP_POWERSAFE_OVERWRITE; }
 
   static const sqlite3_io_methods methods;
@@ -199,7 +199,7 @@ SqliteVfs::SqliteVfs(storage::Disk& disk, int seed) : disk_(disk) {
   vfs_.xCurrentTime = SqliteVfsCalls::current_time;
   vfs_.xGetLastError = SqliteVfsCalls::last_error;
   const int code = sqlite3_vfs_register(&vfs_, 0);
-  VOW_CHECK(code == SQLITE_OK, "the VFS was not registered: code {}", code);
+  VOW_CHECK(code == SQLITE_OK, "cannot register the VFS: code {}", code);
   sqlite3_test_control(SQLITE_TESTCTRL_PRNG_SEED, seed, static_cast<sqlite3*>(nullptr));
 }
 

@@ -1,8 +1,8 @@
-// SQLite on any storage::Disk, such as one that loses power: the file system under SQLite, as a port.
+// A SQLite VFS on top of storage::Disk, for running SQLite on a simulated disk.
 //
-// It does what SQLite's own one for Unix does where durability is concerned: no room is SQLITE_FULL for a
-// write but never for a sync, short reads are completed, and the first sync of a new journal syncs its name
-// too. A lock has one holder at a time, as SQLite's has in exclusive mode.
+// Its durability behavior matches SQLite's Unix VFS: a full disk is SQLITE_FULL for writes but never for
+// syncs, short reads are retried, and the first sync of a new journal also syncs the directory. Locks are
+// exclusive, as in SQLite's exclusive locking mode.
 #pragma once
 
 #include <cstdint>
@@ -17,8 +17,8 @@ namespace vow::testing {
 
 class SqliteVfs {
  public:
-  // The disk must outlive it, and it every connection. SQLite draws all its random numbers from one source,
-  // which is seeded here.
+  // `disk` must outlive the VFS, and the VFS must outlive its connections. `seed` seeds SQLite's global
+  // random number generator.
   SqliteVfs(storage::Disk& disk, int seed);
   ~SqliteVfs();
   SqliteVfs(const SqliteVfs&) = delete;

@@ -1,4 +1,4 @@
-// A directory of its own for a test, removed with all it holds.
+// A temporary directory that is removed recursively on destruction.
 #pragma once
 
 #include <cstdint>
@@ -12,8 +12,8 @@ namespace vow::testing {
 
 class TemporaryDirectory {
  public:
-  // In memory, where the machine has such a place with room: for tests that are not about disks. On a busy
-  // machine a sync may take half a minute.
+  // `memory` uses /dev/shm if it has enough space. It suits tests that do not test disks, because a sync can
+  // take half a minute on a busy machine.
   enum class In : std::uint8_t { memory, temporary_files };
 
   explicit TemporaryDirectory(In where = In::temporary_files) {
@@ -24,10 +24,10 @@ class TemporaryDirectory {
     const bool is_in_memory = where == In::memory && !not_there && space.available >= room_bytes;
     const auto parent = is_in_memory ? memory : std::filesystem::temp_directory_path();
     path_ = (parent / "vow-test-XXXXXX").string();
-    VOW_CHECK(::mkdtemp(path_.data()) != nullptr, "no directory could be made for {}", path_);
+    VOW_CHECK(::mkdtemp(path_.data()) != nullptr, "cannot create directory {}", path_);
   }
   ~TemporaryDirectory() {
-    std::error_code ignored;  // what is left in the temporary directory harms no test
+    std::error_code ignored;  // leftovers do not affect other tests
     std::filesystem::remove_all(path_, ignored);
   }
   TemporaryDirectory(const TemporaryDirectory&) = delete;

@@ -19,8 +19,8 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds look_at_stop_every{50};
 
-// Asks every address again and again, each on its own thread. So each address is asked one question after
-// another, as Discovery demands, and no question waits for another host that is down.
+// Polls each address on its own thread. Queries to one address are therefore sequential, as Discovery
+// requires, and an unreachable host delays no other query.
 class CellDiscovery {
  public:
   CellDiscovery(const DiscoveryOptions& options, peers::PeerService& service)
@@ -48,7 +48,7 @@ class CellDiscovery {
       if (const auto* begin = std::get_if<BeginCell>(&step)) return std::optional(*begin);
       if (const auto* refuse = std::get_if<RefuseCell>(&step)) return Failure{refuse->why};
       if (Clock::now() >= next_progress) {
-        options_.log("founding a cell: waiting for " + std::get<KeepAsking>(step).waiting_for);
+        options_.log("bootstrapping cluster: waiting for " + std::get<KeepAsking>(step).waiting_for);
         next_progress = Clock::now() + milliseconds(options_.progress_every_ms);
       }
       changed_.wait_for(lock, look_at_stop_every);
@@ -63,7 +63,7 @@ class CellDiscovery {
       lock.unlock();
       auto answer = ask_peer(address, options_.answer_ms_max);
       lock.lock();
-      // Once this node is to begin a cell, it keeps telling others the view by which that was decided.
+      // After the decision to initialize, keep advertising the view on which it was based.
       if (answer && !closing_ && !std::holds_alternative<BeginCell>(discovery_.step())) {
         discovery_.heard(address, *std::move(answer));
         service_.set_discovery_answer(to_wire(discovery_.answer()));
@@ -75,7 +75,7 @@ class CellDiscovery {
 
   const DiscoveryOptions& options_;
   peers::PeerService& service_;
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   Discovery discovery_;
   bool closing_ = false;
@@ -108,7 +108,7 @@ DiscoveryResult wait_to_be_added(const DiscoveryOptions& options, peers::PeerSer
       next_question = Clock::now() + milliseconds(options.ask_every_ms);
     }
     if (Clock::now() >= next_progress) {
-      options.log(fmt::format("waiting to be added to a cell: run {} at a member",
+      options.log(fmt::format("waiting to be added to a cluster: run {} on a member",
                               how_to_add(options.self, "HOST:PORT")));
       next_progress = Clock::now() + milliseconds(options.progress_every_ms);
     }

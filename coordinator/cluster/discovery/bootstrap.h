@@ -1,11 +1,11 @@
-// Finds the other first members on the network, by the rules of discovery.h, with real questions and answers.
+// Runs the discovery protocol (discovery.h) over the network, for a node whose disk has no cluster yet.
 //
-// For the start of a node whose disk has no cell yet. Its PeerService must be served already, so that other
-// nodes can ask it, and it can ask itself at its own address. The functions block the main thread until there
-// is something to do, and look at `stop` many times a second.
+// The node's PeerService must already be listening, so that other nodes and the node itself can query it. The
+// functions block the calling thread and poll `stop` many times per second.
 //
-// A node that begins a cell makes it durable before it tells others, by
-// service.set_discovery_answer(formed_answer(self, cell)). It tells them again whenever the members change.
+// The caller must persist the cluster before announcing it with
+// service.set_discovery_response(formed_response(self, cluster)), and must announce it again after each
+// membership change.
 #pragma once
 
 #include <atomic>
@@ -23,25 +23,25 @@ namespace vow::discovery {
 struct DiscoveryOptions {
   NodeId self;
   peers::PeerList initial;
-  std::uint64_t process = 0;  // random, drawn at each start
+  std::uint64_t process = 0;  // random, generated at each start
   std::uint64_t ask_every_ms = 200;
   std::uint64_t answer_ms_max = 1'000;
   std::uint64_t progress_every_ms = 5'000;
   std::function<void(const std::string&)> log;
 };
 
-// The cell to begin; none if `stop` was set. Fails with a sentence for the operator if this node may not
-// begin one.
+// The cluster to initialize, or nullopt if `stop` was set. The error tells the operator why the node must not
+// initialize one.
 using DiscoveryResult = Result<std::optional<BeginCell>, std::string>;
 [[nodiscard]] DiscoveryResult discover_cell(const DiscoveryOptions& options, peers::PeerService& service,
                                             const std::atomic<bool>& stop);
 
-// For a node that joins an existing cell: waits until a member of the cell sends it a frame, and asks that
-// member for the cell. `initial` is not used.
+// Waits until a member of an existing cluster sends this node a frame, then fetches the membership from that
+// member. Ignores `initial`.
 [[nodiscard]] DiscoveryResult wait_to_be_added(const DiscoveryOptions& options, peers::PeerService& service,
                                                const std::atomic<bool>& stop);
 
-// What a node answers from the time when it has a cell.
+// Returns the discovery response of a node that belongs to a cluster.
 [[nodiscard]] wire::peer::DiscoveryAnswer formed_answer(NodeId self, const FormedCell& cell);
 
 }  // namespace vow::discovery

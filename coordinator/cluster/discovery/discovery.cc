@@ -12,7 +12,7 @@
 namespace vow::discovery {
 namespace {
 
-// "a", "a and b", "a, b and c"
+// Formats a list as "a", "a and b" or "a, b and c".
 std::string enumerate(const std::vector<std::string>& names) {
   std::string text;
   for (std::size_t i = 0; i < names.size(); ++i) {
@@ -36,11 +36,11 @@ CellIdentity identity_of(const std::set<NodeId>& first_members) {
 
 Discovery::Discovery(NodeId self, std::uint64_t process, peers::PeerList initial)
     : self_(self), process_(process), initial_(std::move(initial)) {
-  VOW_CHECK(!self.is_zero(), "a node without an id cannot look for others");
+  VOW_CHECK(!self.is_zero(), "discovery requires a node id");
 }
 
 void Discovery::heard(const std::string& address, DiscoveryAnswer answer) {
-  VOW_CHECK(initial_.contains(address), "{} was not to be asked", address);
+  VOW_CHECK(initial_.contains(address), "{} is not in cluster.initial", address);
   heard_[address] = std::move(answer);
 }
 
@@ -67,18 +67,18 @@ DiscoveryStep Discovery::step() const {
       behind.push_back(address);
     }
   }
-  if (!silent.empty()) return KeepAsking{enumerate(silent) + " to answer"};
+  if (!silent.empty()) return KeepAsking{enumerate(silent) + " to respond"};
   if (!is_listed) {
     return RefuseCell{
-        fmt::format("none of the addresses in cluster.initial ({}) leads to this node; list the peer "
-                    "address under which the others reach it",
+        fmt::format("no address in cluster.initial ({}) reaches this node; add the peer address that the "
+                    "other members use for it",
                     peers::to_string(initial_))};
   }
-  if (!behind.empty()) return KeepAsking{enumerate(behind) + " to hear from all others"};
+  if (!behind.empty()) return KeepAsking{enumerate(behind) + " to reach all other members"};
   return BeginCell{.cell = founded()};
 }
 
-// None if nobody has a cell.
+// Returns nullopt if no peer has a cluster.
 std::optional<DiscoveryStep> Discovery::join_formed() const {
   const std::string* first = nullptr;
   const std::string* without_me = nullptr;
@@ -88,8 +88,8 @@ std::optional<DiscoveryStep> Discovery::join_formed() const {
     if (first == nullptr) first = &address;
     if (const auto& other = heard_.at(*first); answer.formed->identity.cell != other.formed->identity.cell) {
       return RefuseCell{fmt::format(
-          "{} is a member of cell {} and {} of cell {}: they were not founded together; "
-          "take the members of the wrong cell out of cluster.initial, or give them new data folders",
+          "{} belongs to cluster {} and {} to cluster {}; remove the members of the wrong cluster from "
+          "cluster.initial, or give them empty data directories",
           *first, other.formed->identity.cell, address, answer.formed->identity.cell)};
     }
     if (answer.formed->members.contains(self_)) {
@@ -125,8 +125,8 @@ std::string Discovery::formed_without_me(const std::string& address, const Forme
     if (at == mine) remove = fmt::format("`vow cluster remove {} --reason TEXT` and ", node.value());
   }
   return fmt::format(
-      "{} is a member of cell {}, which was founded without this node (id {}): this node's disk is new; "
-      "remove the old member and add this one: run {}{} at a member, and set cluster.join = true here",
+      "{} belongs to cluster {}, which does not include this node (id {}) because its data directory is new; "
+      "to replace the old member, run {}{} on a member, and set cluster.join = true on this node",
       address, cell.identity.cell, self_.value(), remove, how_to_add(self_, mine));
 }
 
@@ -135,26 +135,26 @@ std::optional<std::string> Discovery::refusal() const {
   for (const auto& [address, answer] : heard_) {
     if (answer.initial.empty()) {
       return fmt::format(
-          "{} waits to be added to a cell (cluster.join = true) and cannot found one; "
-          "give it cluster.initial = {}, or take it out of the list here",
+          "{} is waiting to join a cluster (cluster.join = true) and cannot bootstrap one; "
+          "set cluster.initial = {} on that node, or remove it from the list on this node",
           address, peers::to_string(initial_));
     }
     if (answer.initial != initial_) {
       return fmt::format(
-          "the lists of initial members differ: cluster.initial is {} here and {} at {}; give all of "
-          "them the same list",
+          "initial member lists differ: cluster.initial is {} on this node and {} on {}; use the same list on "
+          "all nodes",
           peers::to_string(initial_), peers::to_string(answer.initial), address);
     }
     const auto [other, is_new] = addresses.try_emplace(answer.node, &address);
     if (!is_new && heard_.at(*other->second).process == answer.process) {
       return fmt::format(
-          "{} and {} lead to the same node ({}); name each initial member once in cluster.initial",
+          "{} and {} are the same node ({}); list each initial member once in cluster.initial",
           *other->second, address, answer.node.value());
     }
     if (!is_new || (answer.node == self_ && answer.process != process_)) {
       return fmt::format(
-          "{} and {} are two nodes with one id ({}): one's disk is a copy of the other's; give "
-          "one of them an empty data folder",
+          "{} and {} have the same node id ({}) because a data directory was copied; give one of them an "
+          "empty data directory",
           is_new ? "this node" : *other->second, address, answer.node.value());
     }
   }

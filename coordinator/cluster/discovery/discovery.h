@@ -1,25 +1,26 @@
-// Founding a cell: how its first members find one another and agree on who they are. PURE.
+// Cluster bootstrap: the initial members discover each other and agree on the membership. PURE.
 //
-// Every initial member is configured with the same addresses, and asks each of them, itself too, again and
-// again: who are you, and who answered you at which address? What it heard last is its view.
+// All initial members are configured with the same addresses. Each polls every address, including its own,
+// for the node id there and for that node's view. A node's view maps each address to the id that last
+// responded there.
 //
-//              all answer, none has a cell, all have the same list and the same view
-//   asking ─────────────────────────────────────────────────────────────────────────────▶ begin, as founder
-//     │  one has a cell, of which this node is a member
-//     ├────────────────────────────────────────────────────▶ begin, as it is told
-//     │  one has a cell without this node; lists differ; one id at two addresses
-//     └────────────────────────────────────────────────────────────────────────────▶ refuse
+//              all respond, none has a cluster, all have the same list and the same view
+//    polling ───────────────────────────────────────────────────────────────────▶ bootstrap a new cluster
+//      │  a peer has a cluster that includes this node
+//      ├────────────────────────────────────────────────────────────────────────▶ adopt that cluster
+//      │  a peer has a cluster without this node; lists differ; one id at two addresses
+//      └────────────────────────────────────────────────────────────────────────▶ abort
 //
-// A node that begins makes the cell durable on its disk before it says that it has one. If it crashes before
-// that, it asks again, with the same id. If it has lost its disk, it has another id.
+// A node persists its cluster before announcing it. If it crashes earlier, it resumes polling with the same
+// id. A node that loses its disk gets a new id.
 //
-// Two disks never hold different cells of one list at the same time. Views only go forward (heard()), and the
-// founder of a set has heard each of its members say that it sees exactly this set. So there was one moment
-// at which all of them were there. Therefore, of two sets that were founded, one is wholly older, and at some
-// address a disk of the older set was lost before the younger set was there. Suppose a founder of the older
-// set still has its disk. Then it belongs to the younger set too. But since it has a cell, it never said that
-// it sees the younger set. So there is no such founder. For nodes that begin as they are told, the same
-// follows from those who told them. All this assumes that an address leads to one node at a time.
+// Safety: two disks never hold different clusters for one list at the same time. Views only advance
+// (on_response()), and a node bootstraps a member set only after every member has reported exactly that set,
+// so all of them existed at one instant. Of two bootstrapped sets, one is therefore strictly older, and at
+// some address a disk of the older set was lost before the newer set existed. Suppose that a node that
+// bootstrapped the older set still has its disk. It then belongs to the newer set too, but, having a cluster,
+// it never reported the newer set: a contradiction. For a node that adopts a cluster, the same follows from
+// the node that it adopted from. The argument assumes that an address reaches one node at a time.
 #pragma once
 
 #include <cstdint>
@@ -40,33 +41,33 @@ struct CellIdentity {
   bool operator==(const CellIdentity&) const = default;
 };
 
-// The identity of a cell with these first members. It is the same wherever it is computed.
+// Derives a cluster's identity deterministically from its initial members.
 [[nodiscard]] CellIdentity identity_of(const std::set<NodeId>& first_members);
 
-// A cell and its members now, each with its peer address.
+// A cluster and its current members, with their peer addresses.
 struct FormedCell {
   CellIdentity identity;
   std::map<NodeId, std::string> members;
   bool operator==(const FormedCell&) const = default;
 };
 
-// What a node answers. If it has a cell, it need not fill in `initial` and `seen`.
+// A node's response to a discovery query. `initial` and `view` may be empty if `formed` is set.
 struct DiscoveryAnswer {
   NodeId node;
-  std::uint64_t process = 0;  // drawn at each start: distinguishes one node reached twice from a copied disk
-  peers::PeerList initial;    // empty: it waits to be added to a cell
+  std::uint64_t process = 0;  // random per start; distinguishes one node reached twice from a copied disk
+  peers::PeerList initial;    // empty if the node is waiting to join a cluster
   std::map<std::string, NodeId> seen;
   std::optional<FormedCell> formed;
   bool operator==(const DiscoveryAnswer&) const = default;
 };
 
 struct KeepAsking {
-  std::string waiting_for;  // "b:7401 and c:7401 to answer"
+  std::string waiting_for;  // e.g. "b:7401 and c:7401 to respond"
 };
 struct BeginCell {
   FormedCell cell;
-  // Whether all members begin with this configuration. If not, they have changed since the cell was founded.
-  // Then the node begins with an empty configuration, like one that is added, and learns.
+  // Whether `cluster` still has its initial membership. If not, the node starts with an empty configuration,
+  // like a newly added member, and learns the configuration from the leader.
   bool with_first_members = true;
 };
 struct RefuseCell {
@@ -74,19 +75,20 @@ struct RefuseCell {
 };
 using DiscoveryStep = std::variant<KeepAsking, BeginCell, RefuseCell>;
 
-// The command with which an operator adds the node. `peer` is the node's address, as far as it is known.
+// Returns the command that an operator runs to add the node. `peer` is its address, or a placeholder.
 [[nodiscard]] std::string how_to_add(NodeId node, const std::string& peer);
 
 class Discovery {
  public:
-  // `self` is durable, and drawn with the store. A list of one address or none founds a cell of one at once.
+  // `self` is the persistent node id. A list of at most one address bootstraps a single-node cluster
+  // immediately.
   Discovery(NodeId self, std::uint64_t process, peers::PeerList initial);
 
-  // What `address`, which is in the list, has answered. The next question to an address may be asked only
-  // when the answer to the previous one was given here, or will certainly never be.
+  // Records the response from `address`, which must be in the list. The caller must not query an address
+  // again until it has recorded or abandoned the previous query.
   void heard(const std::string& address, DiscoveryAnswer answer);
   [[nodiscard]] DiscoveryStep step() const;
-  // What to answer to others, as long as there is no cell on the disk.
+  // Returns this node's response to discovery queries until it has persisted a cluster.
   [[nodiscard]] DiscoveryAnswer answer() const;
 
  private:

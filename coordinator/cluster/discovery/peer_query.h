@@ -1,4 +1,4 @@
-// Asks one peer "who are you?", before there are links.
+// Sends one discovery query. Used before the peer links exist.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,8 @@
 
 namespace vow::discovery {
 
-// Blocks for at most `answer_ms_max` once the name is looked up. None if there is no answer, or none that
-// makes sense, or if the node is not ready to be found.
+// Blocks for name resolution plus at most `timeout_ms`. Returns nullopt if there is no valid response or the
+// peer is not ready for discovery.
 [[nodiscard]] std::optional<DiscoveryAnswer> ask_peer(const std::string& address,
                                                       std::uint64_t answer_ms_max);
 

@@ -1,4 +1,4 @@
-// Converts the answers of discovery to and from the structs of thrift/peer.thrift.
+// Converts discovery responses to and from the structs of thrift/peer.thrift.
 #pragma once
 
 #include <optional>
@@ -9,7 +9,7 @@
 namespace vow::discovery {
 
 [[nodiscard]] wire::peer::DiscoveryAnswer to_wire(const DiscoveryAnswer& answer);
-// None if no vow would answer so, or if the answer is empty because the node is not ready to be found.
+// Returns nullopt if the response is invalid, or empty because the peer is not ready for discovery.
 [[nodiscard]] std::optional<DiscoveryAnswer> from_wire(const wire::peer::DiscoveryAnswer& said);
 
 }  // namespace vow::discovery

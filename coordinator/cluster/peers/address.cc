@@ -12,7 +12,7 @@ namespace {
 
 Failure<std::string> not_an_address(std::string_view text, std::string_view why) {
   return Failure{
-      fmt::format("'{}' is not the address of a peer: {}; write host:port, such as node-b:7401", text, why)};
+      fmt::format("invalid peer address '{}': {}; use host:port, such as node-b:7401", text, why)};
 }
 
 bool may_be_in_host(char c) {
@@ -37,14 +37,14 @@ Result<PeerAddress, std::string> parse_peer_address(std::string_view text) {
   PeerAddress address;
   const bool bracketed = rest.starts_with('[');
   const std::size_t host_end = bracketed ? rest.find(']') : rest.find(':');
-  if (bracketed && host_end == std::string_view::npos) return not_an_address(text, "']' is missing");
+  if (bracketed && host_end == std::string_view::npos) return not_an_address(text, "missing ']'");
   for (const char c : rest.substr(bracketed ? 1 : 0, host_end - (bracketed ? 1 : 0)))
     address.host.push_back(c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c);
-  if (address.host.empty()) return not_an_address(text, "it names no host");
-  if (address.host.size() > host_size_max) return not_an_address(text, "the host's name is too long");
+  if (address.host.empty()) return not_an_address(text, "missing host");
+  if (address.host.size() > host_size_max) return not_an_address(text, "host name is too long");
   for (const char c : address.host) {
     if (!may_be_in_host(c))
-      return not_an_address(text, fmt::format("'{}' cannot be part of a host's name", c));
+      return not_an_address(text, fmt::format("'{}' is not allowed in a host name", c));
   }
 
   rest = host_end == std::string_view::npos ? "" : rest.substr(host_end + (bracketed ? 1 : 0));
@@ -53,8 +53,8 @@ Result<PeerAddress, std::string> parse_peer_address(std::string_view text) {
   if (const auto [at, error] = std::from_chars(rest.data() + 1, end, address.port);
       rest.front() != ':' || error != std::errc() || at != end || address.port == 0) {
     return not_an_address(text, bracketed || rest.find(':', 1) == std::string_view::npos
-                                    ? "the port is not a number from 1 to 65535"
-                                    : "an IPv6 address stands in brackets");
+                                    ? "port must be a number from 1 to 65535"
+                                    : "an IPv6 address must be in brackets");
   }
   return address;
 }
@@ -67,7 +67,7 @@ Result<PeerList, std::string> parse_peer_list(std::span<const std::string> addre
     list.insert(to_string(*address));
   }
   if (list.size() > limits::members_max) {
-    return Failure{fmt::format("{} initial members are too many: a cell has at most {}", list.size(),
+    return Failure{fmt::format("too many initial members ({}): a cluster has at most {}", list.size(),
                                limits::members_max)};
   }
   return list;

@@ -1,4 +1,4 @@
-// Addresses of peers, as operators write them: "host", "host:port", "10.0.0.1:7401", "[::1]:7401".
+// Peer addresses in configuration syntax: "host", "host:port", "10.0.0.1:7401", "[::1]:7401".
 #pragma once
 
 #include <cstdint>
@@ -19,14 +19,14 @@ struct PeerAddress {
   bool operator==(const PeerAddress&) const = default;
 };
 
-// Two ways to write one address print the same. (Two names of one host do not.)
+// Returns the canonical form of the address. Different names for one host remain different.
 [[nodiscard]] std::string to_string(const PeerAddress& address);
 [[nodiscard]] Result<PeerAddress, std::string> parse_peer_address(std::string_view text);
 
-// `cluster.initial`: each address as to_string() prints it, once.
+// The value of `cluster.initial`: distinct addresses in canonical form.
 using PeerList = std::set<std::string>;
 [[nodiscard]] Result<PeerList, std::string> parse_peer_list(std::span<const std::string> addresses);
-// "a:7401, b:7401"
+// Formats the list as "a:7401, b:7401".
 [[nodiscard]] std::string to_string(const PeerList& list);
 
 }  // namespace vow::peers

@@ -18,7 +18,7 @@ constexpr std::size_t message_overhead_bytes = 4 + 1 + checksum_bytes;
 constexpr std::size_t entry_overhead_bytes = 8 + 1 + 4;
 constexpr std::uint32_t process_bytes = 8 + 1;
 
-// The visitors for peer_fields(): they write fields, read them, and add up their sizes.
+// Visitors for peer_fields() that write, read and measure fields.
 
 struct Write {
   ByteWriter& out;
@@ -35,7 +35,7 @@ struct Write {
     Index expected = append.prev.index;
     for (const raft::Entry& entry : append.entries) {
       expected = expected.next();
-      VOW_CHECK(entry.index == expected, "entry {} of an append stands where {} should", entry.index.value(),
+      VOW_CHECK(entry.index == expected, "append has entry {} where {} was expected", entry.index.value(),
                 expected.value());
       out.u64(entry.term.value());
       out.u8(static_cast<std::uint8_t>(entry.kind));
@@ -61,7 +61,7 @@ struct Read {
   }
   void entries(raft::Append& append) {
     const std::uint32_t count = in.u32();
-    // Checked before memory is reserved for them: the input must be long enough to hold so many.
+    // Validate the count against the input size before reserving memory.
     if (count > in.left() / entry_overhead_bytes) {
       valid = false;
       return;
@@ -97,7 +97,7 @@ struct Measure {
   }
 };
 
-// Calls `use(kind, term, fields)` for what the message holds beside its nodes.
+// Calls `callback(kind, term, body)` for the message.
 template <class Use>
 void with_body(const PeerMessage& message, Use use) {
   if (const auto* m = std::get_if<raft::Message>(&message)) {
@@ -129,7 +129,7 @@ std::optional<PeerMessage> read_as(ByteReader& in, const FrameHeader& header) {
   }
 }
 
-// None if the fields make no sense.
+// Returns nullopt if the fields are invalid.
 std::optional<PeerMessage> read_message(PeerKind kind, ByteReader in, const FrameHeader& header) {
   switch (kind) {
     case PeerKind::pre_vote_request:
@@ -200,7 +200,7 @@ void FrameWriter::add(const PeerMessage& message) {
             "a message from {} to {} in a frame from {} to {}", node::sender(message).value(),
             node::receiver(message).value(), header_.from.value(), header_.to.value());
   const std::size_t size = encoded_size(message);
-  VOW_CHECK(size <= peer_message_bytes_max, "a message of {} bytes; at most {} travel", size,
+  VOW_CHECK(size <= peer_message_bytes_max, "message of {} bytes exceeds the limit of {}", size,
             peer_message_bytes_max);
   const std::size_t begin = out_.view().size();
   out_.u32(static_cast<std::uint32_t>(size - message_overhead_bytes));
@@ -211,7 +211,7 @@ void FrameWriter::add(const PeerMessage& message) {
     peer_fields(write, body);
   });
   seal(begin);
-  VOW_CHECK(out_.view().size() == begin + size, "a message of {} bytes was to have {}",
+  VOW_CHECK(out_.view().size() == begin + size, "encoded {} bytes, expected {}",
             out_.view().size() - begin, size);
   ++messages_;
 }
@@ -229,17 +229,17 @@ Result<FrameReader, std::string> FrameReader::open(std::string_view frame) {
   header.name = in.bytes();
   const std::size_t covered = frame.size() - in.left();
   const std::uint64_t expected = in.u64();
-  if (!in.ok()) return Failure{fmt::format("a frame of {} bytes is too short for its header", frame.size())};
+  if (!in.ok()) return Failure{fmt::format("frame of {} bytes is too short for its header", frame.size())};
   if (expected != checksum(frame.substr(0, covered)))
-    return Failure{std::string("the checksum of a frame's header differs")};
+    return Failure{std::string("frame header checksum mismatch")};
   if (version != frame_version)
-    return Failure{fmt::format("a frame of version {}; this vow knows {}", version, frame_version)};
+    return Failure{fmt::format("unsupported frame version {}, expected {}", version, frame_version)};
   FrameReader reader(std::move(header), frame.substr(frame.size() - in.left()), expected);
   reader.read_process();
   return reader;
 }
 
-// If it is damaged, next() ends the frame.
+// Reads the optional header extension. If it is corrupt, next() returns no messages.
 void FrameReader::read_process() {
   constexpr std::size_t kind_at = 4;
   if (rest_.size() <= kind_at || rest_[kind_at] != static_cast<char>(PeerKind::process)) return;
@@ -264,7 +264,7 @@ std::optional<std::string_view> FrameReader::next_bytes() {
 
 std::optional<node::PeerMessage> FrameReader::next() {
   while (!damaged_ && !rest_.empty()) {
-    damaged_ = true;  // until the opposite is proven
+    damaged_ = true;  // cleared once the message is validated
     const auto bytes = next_bytes();
     if (!bytes) break;
     const auto kind = static_cast<std::uint8_t>(bytes->front());

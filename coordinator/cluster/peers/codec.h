@@ -1,17 +1,18 @@
-// Encodes Raft's messages as bytes. A frame has one header, and messages from one node to one other node.
+// Wire encoding of Raft messages. A frame consists of a header and any number of messages from one node to
+// another (sizes in bytes):
 //
-//   header    version 1 byte, cell 8, from 8, to 8, the sender's three addresses and its name
-//             (length 4, text, each), checksum 8
-//   message   length 4, kind 1, body, checksum 8     any number of them
+//    header    version 1, cluster 8, from 8, to 8, the sender's three addresses and its name
+//              (each length 4 + string), checksum 8
+//    message   length 4, kind 1, body, checksum 8
 //
-// Numbers are little-endian. A message's checksum covers all of it and, by its seed, everything before it in
-// the frame. So changed or missing bytes are noticed, and a message is never taken for one of another sender,
-// receiver or cell. (TCP's own checksum misses one error in 65,536.)
+// Integers are little-endian. Each message checksum is seeded with the previous checksum, so it covers the
+// whole frame up to that point. This detects corruption and truncation, and binds each message to its sender,
+// receiver and cluster. (The TCP checksum misses one error in 65,536.)
 //
-// The first message may add to the header what older programs do not know, and skip: the sender's process.
+// The first message may be a header extension that carries the sender's process id; older versions skip it.
 //
-// Numbers of kinds are never reused, and a kind never changes its fields: a newer program that needs other
-// fields uses a new kind. A kind that is not known here is skipped.
+// Kind numbers are never reused, and the fields of a kind never change: new fields require a new kind.
+// Unknown kinds are skipped.
 #pragma once
 
 #include <cstddef>
@@ -26,69 +27,67 @@
 
 namespace vow::peers {
 
-// The longest message that is sent or accepted. Raft's appends hold about limits::append_bytes_max, or one
-// entry.
+// Maximum size of a message. A Raft append holds about limits::max_append_bytes, or a single entry.
 inline constexpr std::size_t peer_message_bytes_max = 8u << 20;
-// A frame is closed once it has this much, so it may grow larger by some messages, but never beyond its
-// maximum.
+// Target frame size. A frame may exceed it by a few messages, but never exceeds max_peer_frame_bytes.
 inline constexpr std::size_t peer_frame_bytes = 1u << 20;
 inline constexpr std::size_t peer_frame_bytes_max = peer_frame_bytes + 3 * peer_message_bytes_max;
 
-// Every frame names its cell, its sender and its intended receiver.
 struct FrameHeader {
   CellId cell;
   NodeId from;
   NodeId to;
-  std::string address;  // where the sender can be reached by peers; may be empty
-  // Where it can be reached by clients and over HTTP; for those who look at its cell. May be empty.
+  std::string address;  // the sender's peer address; may be empty
+  // The sender's client and HTTP addresses, for cluster status. May be empty.
   std::string client_address = {};
   std::string http_address = {};
   std::string name = {};  // the sender's node.name
-  // Which process of the sender's node this is (identity.h). 0: an older program, which does not say.
+  // The sender's process id (identity.h), or 0 if the sender's version has none.
   std::uint64_t process = 0;
   bool confirmed = false;
   bool operator==(const FrameHeader&) const = default;
 };
 
-// How many bytes the message adds to a frame.
+// Returns the number of bytes that the message adds to a frame.
 [[nodiscard]] std::size_t encoded_size(const node::PeerMessage& message);
 
 class FrameWriter {
  public:
   explicit FrameWriter(const FrameHeader& header);
-  // The message must be between the header's nodes, and its encoded_size() at most peer_message_bytes_max.
+  // Appends a message. Its sender and receiver must match the header, and its encoded_size() must not exceed
+  // max_peer_message_bytes.
   void add(const node::PeerMessage& message);
   [[nodiscard]] std::size_t messages() const { return messages_; }
   [[nodiscard]] std::size_t size() const { return out_.view().size(); }
   [[nodiscard]] std::string take() { return out_.take(); }
 
  private:
-  // Appends its checksum to the message that starts at `begin`.
+  // Appends the checksum of the message that starts at `begin`.
   void seal(std::size_t begin);
 
   FrameHeader header_;
   ByteWriter out_;
-  std::uint64_t checksum_ = 0;  // so far
+  std::uint64_t checksum_ = 0;  // running checksum
   std::size_t messages_ = 0;
 };
 
 class FrameReader {
  public:
-  // Fails with a sentence if this is not the beginning of a frame. `frame` must outlive the reader.
+  // Parses the header, or returns an error message. `frame` must outlive the reader.
   [[nodiscard]] static Result<FrameReader, std::string> open(std::string_view frame);
 
   [[nodiscard]] const FrameHeader& header() const { return header_; }
-  // The next message. None at the end of the frame, or if the rest of it is damaged.
+  // Returns the next message, or nullopt at the end of the frame or if the remainder is corrupt.
   [[nodiscard]] std::optional<node::PeerMessage> next();
   [[nodiscard]] bool damaged() const { return damaged_; }
-  // How many messages were skipped because only newer programs know their kinds.
+  // Returns the number of messages skipped because their kind is unknown.
   [[nodiscard]] std::size_t skipped() const { return skipped_; }
 
  private:
   FrameReader(FrameHeader header, std::string_view rest, std::uint64_t checksum)
       : header_(std::move(header)), rest_(rest), checksum_(checksum) {}
 
-  // The next message's kind, and its body behind it, if its checksum is right.
+  // Returns the kind and body of the next message, or nullopt if it is truncated or corrupt.
   [[nodiscard]] std::optional<std::string_view> next_bytes();
   void read_process();
 

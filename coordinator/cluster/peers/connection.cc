@@ -15,13 +15,13 @@
 namespace vow::peers {
 namespace {
 
-// An answer is a few dozen bytes.
+// A response is a few dozen bytes.
 constexpr std::uint32_t answer_bytes_max = 4096;
-// How much the kernel may hold unsent. With more, urgent messages would wait behind it.
+// Limit on unsent data in the kernel, which would delay urgent messages.
 constexpr int unsent_bytes_max = 256 << 10;
 
 void set_option(int socket, int level, int name, int value) {
-  // If this system does not know the option, that costs some milliseconds, but not correctness.
+  // An unsupported option affects only latency, not correctness.
   (void)::setsockopt(socket, level, name, &value, sizeof value);
 }
 
@@ -80,7 +80,7 @@ void PeerConnection::on_writable() {
 }
 
 std::size_t PeerConnection::deliver(std::int32_t seqid, const std::string& frame) {
-  VOW_CHECK(has_room(), "a frame of {} bytes for a connection without room", frame.size());
+  VOW_CHECK(has_room(), "cannot send a frame of {} bytes: the connection is busy", frame.size());
   wire::peer::Peer_deliver_pargs arguments;
   arguments.frame = &frame;
   out_.reserve(frame.size() + 64);
@@ -89,7 +89,7 @@ std::size_t PeerConnection::deliver(std::int32_t seqid, const std::string& frame
   net::end_frame(out_, begin);
   out_sent_ = 0;
   const std::size_t bytes = out_.size();
-  // The loop sends it, so that a broken connection is never reported from within this call.
+  // Send from the loop, so that a connection failure is never reported from within this call.
   writable_.enable();
   return bytes;
 }
@@ -110,7 +110,7 @@ void PeerConnection::on_readable() {
   const ssize_t got = ::recv(socket_, bytes, sizeof bytes, 0);
   if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) return;
   if (got < 0) return down(std::strerror(errno));
-  if (got == 0) return down("the peer closed the connection");
+  if (got == 0) return down("connection closed by peer");
   in_.append(bytes, static_cast<std::size_t>(got));
   take_answers();
 }
@@ -121,17 +121,17 @@ void PeerConnection::take_answers() {
     const auto* const begin = reinterpret_cast<const std::uint8_t*>(in_.data()) + at;
     const std::uint32_t size = net::load_u32(begin);
     if (size > answer_bytes_max)
-      return down(fmt::format("it announced an answer of {} bytes: no vow listens there", size));
+      return down(fmt::format("response of {} bytes is too large: the peer is not a Vow node", size));
     if (in_.size() - at < net::frame_header_bytes + size) break;
     at += net::frame_header_bytes + size;
     const auto head = reader_.begin(net::Bytes(begin + net::frame_header_bytes, size));
     if (!head || head->type != apache::thrift::protocol::T_REPLY)
-      return down("its answer does not match the request: no vow listens there, or an older one");
+      return down("unexpected response: the peer is not a Vow node, or runs an older version");
     wire::peer::Delivered answer;
     wire::peer::Peer_deliver_presult result;
     result.success = &answer;
     if (const std::string wrong = reader_.read(result); !wrong.empty() || !result.__isset.success)
-      return down(fmt::format("its answer is malformed: {}", wrong));
+      return down(fmt::format("malformed response: {}", wrong));
     owner_.on_answer(head->seqid, answer);
   }
   in_.erase(0, at);

@@ -1,10 +1,10 @@
-// One outgoing TCP connection to a peer's server, on an event loop: frames out, answers in.
+// An outgoing, non-blocking TCP connection to a peer. Sends frames and receives responses on an event loop.
 //
-//   connecting ──▶ open ──▶ closed
-//        └───────────────────▲        refused, lost, or closed() by its owner
+//    connecting ──▶ open ──▶ closed
+//         └───────────────────▲        refused, lost, or close() was called
 //
-// It never blocks, and holds one frame at a time. The next frame is made only when the last one has been
-// sent, so that messages which are urgent by then go first.
+// The connection buffers one frame. The next frame is built only after the previous one was sent, so that
+// urgent messages queued in the meantime go first.
 #pragma once
 
 #include <cstdint>
@@ -20,27 +20,28 @@ namespace vow::peers {
 
 class PeerConnection {
  public:
-  // Called on the loop. In on_down() and on_answer() the owner may close the connection, but not destroy it.
+  // Callbacks, invoked on the loop. on_down and on_response may close the connection, but must not destroy
+  // it.
   struct Owner {
     std::function<void()> on_open;
     std::function<void(std::int32_t seqid, const wire::peer::Delivered& answer)> on_answer;
-    std::function<void()> on_drained;  // there is room for a frame again
-    // `refused`: nobody listens there.
+    std::function<void()> on_drained;  // the connection can accept another frame
+    // `refused` is true if nothing listens at the address.
     std::function<void(const std::string& why, bool refused)> on_down;
   };
 
-  // Begins to connect. The kernel gives up the connection if data is not acknowledged for `lost_after_ms`.
+  // Starts connecting. The kernel drops the connection if data stays unacknowledged for `ack_timeout_ms`.
   PeerConnection(const net::EventBase& base, const SocketAddress& to, std::uint64_t lost_after_ms,
                  Owner owner);
   ~PeerConnection() { close(); }
   PeerConnection(const PeerConnection&) = delete;
   PeerConnection& operator=(const PeerConnection&) = delete;
 
-  // The connection is open, and no frame waits to be sent.
+  // Returns true if the connection is open and has no buffered frame.
   [[nodiscard]] bool has_room() const { return open_ && out_.empty(); }
-  // Sends the call `deliver(frame)`. There must be room. Returns the size of the whole call in bytes.
+  // Sends the call `deliver(frame)` and returns its size in bytes. Requires can_send().
   std::size_t deliver(std::int32_t seqid, const std::string& frame);
-  // Closes the connection. The owner's functions are not called any more.
+  // Closes the connection. No callback is invoked afterwards.
   void close();
 
  private:
@@ -57,7 +58,7 @@ class PeerConnection {
   net::Event writable_;
   net::MessageReader reader_;
   net::MessageWriter writer_;
-  std::string out_;  // the frame that is being sent, from out_sent_ on
+  std::string out_;  // the frame being sent; the first out_sent_ bytes are already sent
   std::size_t out_sent_ = 0;
   std::string in_;
 };

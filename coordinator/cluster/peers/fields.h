@@ -1,4 +1,4 @@
-// What peers' messages are made of: their kinds, and the fields of each, in their order on the wire.
+// The kinds of peer messages, and their fields in wire order.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ enum class PeerKind : std::uint8_t {
   snapshot_chunk = 10,
   snapshot_ack = 11,
   clock_reading = 12,
-  process = 13,  // no message of a node: the sender's process, and whether it is confirmed
+  process = 13,  // header extension: the sender's process id and confirmed flag
 };
 
 [[nodiscard]] constexpr bool is_known_peer_kind(std::uint8_t kind) {
@@ -46,7 +46,7 @@ template <class Body>
   if constexpr (std::is_same_v<Body, node::ClockReading>) return PeerKind::clock_reading;
 }
 
-// A body, or the same, const.
+// Matches Body and const Body.
 template <class M, class Body>
 concept Is = std::is_same_v<std::remove_const_t<M>, Body>;
 
@@ -56,8 +56,8 @@ void peer_position(V& visit, M& m) {
   visit(m.term);
 }
 
-// peer_fields() calls `visit` with each field of a body, except its nodes and its term. The entries of an
-// append are passed all at once, as visit.entries(append).
+// peer_fields() calls `visit` with each field of a body, except the sender, receiver and term. The entries of
+// an append are passed together, as visit.entries(append).
 template <class V, Is<raft::PreVoteRequest> M>
 void peer_fields(V& visit, M& m) {
   visit(m.term_wanted);

@@ -4,7 +4,7 @@ namespace vow::peers {
 namespace {
 
 constexpr std::size_t others_max = 16;
-// A process that is kept waiting calls many times a second.
+// A waiting process retries many times per second.
 constexpr std::uint64_t other_silent_ms_max = 5'000;
 
 }  // namespace
@@ -20,7 +20,7 @@ void PeerIdentity::move_to(const std::string& address) {
   silent_since_ms_.reset();
   paused_at_ms_.reset();
   refused_ = false;
-  if (process_address_ == address) return;  // the peer has said so itself
+  if (process_address_ == address) return;  // the accepted process advertised this address
   process_.reset();
   process_address_.clear();
   confirmed_ = false;
@@ -75,7 +75,7 @@ bool PeerIdentity::is_closed(std::uint64_t now_ms) const {
   return refused_ && silent_since_ms_ && now_ms >= *silent_since_ms_ + options_.closed_ms;
 }
 
-// Other members may have chosen another process. The leader's choice is put on record, and counts for all.
+// Other members may have chosen a different process. The leader's choice is replicated and overrides theirs.
 void PeerIdentity::consider(const Other& other, std::uint64_t now_ms) {
   const bool is_at_home = other.address == known_address_ && !is_where_known() && !confirmed_;
   const bool may_have_moved = is_deserted(now_ms) && !other.address.empty();

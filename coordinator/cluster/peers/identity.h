@@ -1,22 +1,22 @@
-// Decides which process is taken for a peer. PURE; times are monotonic, in milliseconds.
+// Decides which process is accepted as a peer. PURE; times are monotonic milliseconds.
 //
-// A node's id is stored on its disk. If the disk is copied, two processes have one id, and could vote twice
-// in one term. So only the process that answers at the peer's address is taken for the peer. If another
-// process uses the peer's id, its messages are dropped until it is known which of these cases it is:
+// A node's id is stored on its disk. If the disk is copied, two processes share an id and could vote twice in
+// one term. Therefore only the process that responds at the peer's address is accepted. Messages from another
+// process with the same id are dropped until one of these cases is established:
 //
-//   restarted   it answers at the peer's address now                                       ──▶ taken
-//   moved       nobody has answered there for a while: the peer is looked for at the
-//               address that this process names, and answers there                         ──▶ greeted
-//               and the cell has this address on record, or all other voters agree         ──▶ taken
-//   a copy      the peer has answered a question that was asked after this process called:
-//               both run                                                                   ──▶ refused
+//    restarted   the process now responds at the peer's address                             ──▶ accept
+//    moved       the address has been unresponsive for a while, and the process responds
+//                at the address that it advertises                                          ──▶ handshake
+//                and the new address is replicated, or all other voters accept the process  ──▶ accept
+//    a copy      the peer responded to a request sent after the process first appeared,
+//                so both are running                                                        ──▶ reject
 //
-// A process that is greeted is told so, but its messages are still dropped. Where nobody answers, there may
-// be a process that other members can reach: then one candidate could win an election with the vote of that
-// process, while another candidate counts the vote of the new one. The leader puts the address on record with
-// a quorum of the other members, because neither process is counted.
+// In the handshake state, empty frames are acknowledged but messages are still dropped. An address that is
+// unresponsive from here may hold a process that other members can reach; one candidate could then win an
+// election with that process's vote while another counts the new process's vote. The leader replicates the
+// new address with a quorum of the other members, because neither process is counted.
 //
-// All this assumes that an address leads to one process at a time.
+// The argument assumes that an address reaches one process at a time.
 #pragma once
 
 #include <cstddef>
@@ -28,27 +28,27 @@
 namespace vow::peers {
 
 struct PeerIdentityOptions {
-  // If nobody accepts connections at a peer's address for this long, it may have moved. A restart is faster.
+  // Time without a connection after which the peer may have moved. Longer than a restart.
   std::uint64_t deserted_ms = 10'000;
-  // If connections are accepted there but not answered, the process counts as paused for this long.
+  // Time for which a process that accepts connections but does not respond is considered paused.
   std::uint64_t paused_ms = 300'000;
-  // If nobody listens there for this long, the node has ended. (A name may lead to several addresses, and
-  // only one of them to the node.)
+  // Time for which connections must be refused before the node is considered stopped. (A name may resolve to
+  // several addresses, of which only one is the node's.)
   std::uint64_t closed_ms = 1'000;
 };
 
-// Why nobody answered.
+// The reason why a probe received no response.
 enum class Silence : std::uint8_t {
-  refused,      // nobody listens there, or another node does
-  unreachable,  // no connection; other members may still reach somebody there
-  paused,       // a connection, but no answer
+  refused,      // nothing listens at the address, or a different node does
+  unreachable,  // no connection; other members may still reach the address
+  paused,       // connected, but no response
 };
 
-// What a process says of itself in each frame.
+// The identity that a process claims in each frame.
 struct Claimant {
-  std::uint64_t process = 0;  // drawn at each start; 0: an older program, which has none
+  std::uint64_t process = 0;  // random per start; 0 if the sender's version has none
   std::string address;
-  // All other voters accept it as its node.
+  // Whether all other voters accept the process.
   bool confirmed = false;
 };
 
@@ -63,22 +63,23 @@ class PeerIdentity {
 
   explicit PeerIdentity(const PeerIdentityOptions& options) : options_(options) {}
 
-  // Where the peer is looked for. Empty: not known.
+  // Returns the address being probed, or an empty string if it is unknown.
   [[nodiscard]] const std::string& address() const { return address_; }
-  // The cell says that the peer is at this address.
+  // Sets the peer's address according to the cluster membership.
   void look_at(const std::string& address);
 
-  // A process that has the peer's id has sent a frame.
+  // Decides how to handle a frame from a process that uses the peer's id.
   [[nodiscard]] Decision heard(const Claimant& claimant, std::uint64_t now_ms);
-  // `process`, which has the peer's id, has answered at `address` a question that was asked at `asked_ms`.
+  // Records that `process_id`, which has the peer's id, responded at `address` to a request sent at
+  // `sent_ms`.
   void answered(const std::string& address, std::uint64_t process, std::uint64_t asked_ms);
   void unanswered(const std::string& address, Silence silence, std::uint64_t now_ms);
 
-  // Who answered last at the peer's address.
+  // Returns the process that last responded at the peer's address.
   [[nodiscard]] std::optional<std::uint64_t> process() const { return process_; }
-  // Nobody has answered at the address for so long that the peer cannot be there any more.
+  // Returns true if the address has been unresponsive for so long that the peer must have left it.
   [[nodiscard]] bool is_deserted(std::uint64_t now_ms) const;
-  // Nobody listens at the address, for more than a moment.
+  // Returns true if the address has refused connections for at least `closed_ms`.
   [[nodiscard]] bool is_closed(std::uint64_t now_ms) const;
 
  private:
@@ -94,16 +95,16 @@ class PeerIdentity {
   void consider(const Other& other, std::uint64_t now_ms);
 
   PeerIdentityOptions options_;
-  std::string known_address_;  // to the cell
+  std::string known_address_;  // according to the cluster membership
   std::string address_;
   std::optional<std::uint64_t> process_;
-  std::string process_address_;  // as it says itself
+  std::string process_address_;  // as advertised by the process
   bool confirmed_ = false;
-  std::uint64_t asked_ms_ = 0;  // when the last question that it has answered was asked
+  std::uint64_t asked_ms_ = 0;  // send time of the last request that the process responded to
   std::optional<std::uint64_t> silent_since_ms_;
-  std::optional<std::uint64_t> paused_at_ms_;  // when a connection was last accepted but not answered
+  std::optional<std::uint64_t> paused_at_ms_;  // when a connection was last accepted without a response
   bool refused_ = false;                       // whether the last attempt was refused
-  std::map<std::uint64_t, Other> others_;      // by process
+  std::map<std::uint64_t, Other> others_;      // by process id
 };
 
 }  // namespace vow::peers

@@ -32,7 +32,7 @@ PeerLink::~PeerLink() {
 
 void PeerLink::set_address(const std::string& address) {
   if (address == address_) return;
-  if (state_ != State::waiting) disconnect("its address has changed");
+  if (state_ != State::waiting) disconnect("peer address changed");
   address_ = address;
   outbox_->count([&](PeerFigures& figures) { figures.address = address; });
   failures_ = 0;
@@ -94,7 +94,7 @@ void PeerLink::connect(const Resolved& addresses) {
 
 void PeerLink::on_answer(std::int32_t seqid, const wire::peer::Delivered& answer) {
   const auto found = flights_.find(seqid);
-  if (found == flights_.end()) return lost("it answered a request that was not sent");
+  if (found == flights_.end()) return lost("received a response to an unknown request");
   const Flight flight = found->second;
   flights_.erase(found);
   in_flight_.bytes -= flight.bytes;
@@ -107,18 +107,18 @@ void PeerLink::on_answer(std::int32_t seqid, const wire::peer::Delivered& answer
   switch (answer.verdict) {
     case Verdict::wrong_receiver:
       if (static_cast<std::uint64_t>(answer.node) ==
-          peer_.value())  // this node, which calls where it was before
-        return disconnect("another process there has this node's id");
-      return lost(fmt::format("that address leads to node {}; correct this member's peer address, or let the "
-                              "right node listen there",
+          peer_.value())  // this node, probing its previous address
+        return disconnect("another process at that address has this node's id");
+      return lost(fmt::format("that address belongs to node {}; correct this member's peer address, or start "
+                              "the right node there",
                               static_cast<std::uint64_t>(answer.node)),
                   Silence::refused);
     case Verdict::wrong_cell:
-      return lost("it is a member of another cell; correct this member's peer address", Silence::refused);
+      return lost("the peer belongs to another cluster; correct this member's peer address", Silence::refused);
     case Verdict::damaged:
-      return disconnect("the data was damaged on the way to it");
+      return disconnect("the peer received a corrupt frame");
     case Verdict::duplicate:
-      return disconnect(fmt::format("it has accepted the process at {} as this node", answer.other));
+      return disconnect(fmt::format("the peer has accepted the process at {} as this node", answer.other));
     case Verdict::taken:
     case Verdict::not_ready:
       break;
@@ -129,7 +129,7 @@ void PeerLink::on_answer(std::int32_t seqid, const wire::peer::Delivered& answer
 
 void PeerLink::greeted(bool is_ready) {
   if (!is_ready) {
-    outbox_->count([](PeerFigures& figures) { figures.last_problem = "it is starting, or has no cell yet"; });
+    outbox_->count([](PeerFigures& figures) { figures.last_problem = "the peer is starting or has no cluster yet"; });
     timer_.enable_after(context_.options.greet_starting_ms);
     return;
   }
@@ -184,15 +184,15 @@ void PeerLink::on_timer() {
     case State::waiting:
       return attempt();
     case State::connecting:
-      return lost(fmt::format("no connection within {} ms", options.connect_ms_max));
+      return lost(fmt::format("connect timed out after {} ms", options.connect_ms_max));
     case State::greeting:
       if (flights_.empty()) return greet();
       return lost(
-          fmt::format("it accepts connections but has answered nothing for {} ms", options.silent_ms_max),
+          fmt::format("connected, but received no response for {} ms", options.silent_ms_max),
           Silence::paused);
     case State::connected:
       if (!flights_.empty() && now >= progress_ms_ + options.silent_ms_max)
-        return lost(fmt::format("it has answered nothing for {} ms", now - progress_ms_), Silence::paused);
+        return lost(fmt::format("no response for {} ms", now - progress_ms_), Silence::paused);
       if (flights_.empty() && connection_->has_room() && now >= last_sent_ms_ + options.greet_every_ms)
         send({});
       timer_.enable_after(
@@ -220,7 +220,7 @@ void PeerLink::disconnect(const std::string& why) {
   });
   if (!problem_is_told_) {
     context_.log(
-        fmt::format("no connection to node {} at {}: {}; trying again", peer_.value(), address_, why));
+        fmt::format("no connection to node {} at {}: {}; retrying", peer_.value(), address_, why));
     problem_is_told_ = true;
   }
   wait(backoff_ms({context_.options.backoff_ms_min, context_.options.backoff_ms_max}, ++failures_, random_));

@@ -1,17 +1,17 @@
-// The link to one peer: its connection, and the frames in flight. It runs on the event loop of PeerLinks.
+// The link to one peer: its connection and the frames in flight. Runs on the event loop of PeerLinks.
 //
-//              time is up                  open             it is ready
-//   waiting ──────────────▶ connecting ─────────▶ greeting ─────────────────▶ connected
-//      ▲                        │                     │                          │
-//      └─── after a back-off ───┴─────────────────────┴──────────────────────────┘
-//                                 refused, lost, silent, another node or cell answers
+//                 timer                     open               peer is ready
+//    waiting ──────────────▶ connecting ─────────▶ handshaking ──────────────▶ connected
+//       ▲                        │                     │                          │
+//       └─────── backoff ────────┴─────────────────────┴──────────────────────────┘
+//                                  refused, lost, timed out, wrong node or cluster
 //
-// An accepted connection proves nothing yet. So the first frame is empty, and only when the peer has taken
-// it, the back-off ends and messages are sent. An idle link sends an empty frame now and then. So it notices
-// a peer that has vanished without a word, and a peer that waits to try again hears that this node is up.
+// An accepted connection does not prove that the peer works. The first frame is therefore empty, and the link
+// resets its backoff and sends messages only after the peer has accepted that frame. An idle link sends empty
+// frames as keepalives, which detect a vanished peer and prompt a peer in backoff to reconnect.
 //
-// Every frame is a call. So the amount in flight is known and bounded, and missing answers mean that the
-// connection is dead, whatever TCP reports.
+// Every frame is an RPC. This bounds the data in flight, and missing responses reveal a dead connection even
+// if TCP reports no error.
 #pragma once
 
 #include <cstdint>
@@ -34,12 +34,12 @@ struct PeerLinkOptions {
   PeerQueueLimits queue;
   std::uint64_t backoff_ms_min = 50;
   std::uint64_t backoff_ms_max = 2'000;
-  std::uint64_t connect_ms_max = 3'000;  // the look-up of the name included
-  // The connection is given up if what was sent is not answered for this long.
+  std::uint64_t connect_ms_max = 3'000;  // includes name resolution
+  // The connection is closed if a frame receives no response for this long.
   std::uint64_t silent_ms_max = 3'000;
   std::uint64_t greet_every_ms = 1'000;
-  std::uint64_t greet_starting_ms = 100;  // a peer that is not ready yet
-  // How much may be in flight, that is, not yet answered.
+  std::uint64_t greet_starting_ms = 100;  // for a peer that is not ready yet
+  // Limits on unacknowledged data.
   std::size_t flight_bytes_max = 4u << 20;
   std::size_t flight_frames_max = 64;
   std::size_t flight_chunks_max = 2;
@@ -47,20 +47,19 @@ struct PeerLinkOptions {
 };
 
 struct PeerFigures {
-  std::string address;  // empty: not known
+  std::string address;  // empty if unknown
   bool connected = false;
   std::uint64_t connects = 0;
   std::uint64_t frames_sent = 0;
   std::uint64_t messages_sent = 0;
   std::uint64_t bytes_sent = 0;
-  std::uint64_t messages_queued = 0;   // now
-  std::uint64_t messages_dropped = 0;  // here: for want of room or of a connection
-  std::uint64_t messages_lost =
-      0;                     // sent, but the connection was lost before an answer, or they were not taken
-  std::string last_problem;  // the latest reason why there was no connection
+  std::uint64_t messages_queued = 0;   // current value
+  std::uint64_t messages_dropped = 0;  // locally, because the queue was full or there was no connection
+  std::uint64_t messages_lost = 0;  // sent, but rejected or never acknowledged
+  std::string last_problem;  // the reason for the last disconnect
 };
 
-// What threads share about one peer.
+// The per-peer state that is shared between threads.
 class PeerOutbox {
  public:
   explicit PeerOutbox(const PeerQueueLimits& limits) : queue_(limits) {}
@@ -95,21 +94,21 @@ class PeerOutbox {
   }
 
  private:
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   PeerQueue queue_;
   PeerFigures figures_;
 };
 
 class PeerLink {
  public:
-  // What all links share.
+  // Dependencies shared by all links.
   struct Context {
     const net::EventBase& base;
     const PeerLinkOptions& options;
     PeerResolver& resolver;
     std::function<FrameHeader(NodeId to)> header;
-    std::function<void(std::function<void()>)> post;  // to the loop, from any thread
-    // The result of asking `peer` at `address`: an answer to the question asked at `asked_ms`, or none.
+    std::function<void(std::function<void()>)> post;  // runs a task on the loop; thread-safe
+    // Report the result of a request to `peer` at `address`.
     std::function<void(NodeId peer, const std::string& address, const wire::peer::Delivered&,
                        std::uint64_t asked_ms)>
         answered;
@@ -122,14 +121,14 @@ class PeerLink {
   PeerLink(const PeerLink&) = delete;
   PeerLink& operator=(const PeerLink&) = delete;
 
-  // Empty if the address is not known. If it differs from the one before, the link starts again there.
+  // Sets the peer's address (empty if unknown), and reconnects if it has changed.
   void set_address(const std::string& address);
-  // Sends what waits, as far as the peer keeps up.
+  // Sends queued messages, within the in-flight limits.
   void pump();
-  // The peer takes what is sent.
+  // Returns true if the handshake has completed.
   [[nodiscard]] bool is_connected() const { return state_ == State::connected; }
-  // A frame came from the peer, or from somebody with its id. If the link waits for its next attempt, it
-  // makes that attempt now. If it is connected and idle, it asks whether the peer is still there.
+  // Handles an incoming frame with the peer's id: ends the current backoff, or probes the peer if the link is
+  // connected and idle.
   void heard_from();
 
  private:
@@ -163,17 +162,17 @@ class PeerLink {
   std::uint32_t failures_ = 0;  // consecutive
   std::uint64_t attempts_ = 0;
   std::uint64_t state_since_ms_ = 0;
-  bool problem_is_told_ = false;  // to the log, since the last time it was connected
-  // Changes when the link ends or gets another address, so that look-ups still in progress are ignored.
+  bool problem_is_told_ = false;  // since the last successful connection
+  // Incremented to invalidate pending name lookups.
   std::shared_ptr<std::uint64_t> lookup_ = std::make_shared<std::uint64_t>(0);
 
   std::unique_ptr<PeerConnection> connection_;
-  std::unique_ptr<PeerConnection> closed_;  // kept until none of its functions can be running any more
+  std::unique_ptr<PeerConnection> closed_;  // kept alive until none of its methods can be running
   std::map<std::int32_t, Flight> flights_;
   Flight in_flight_;
   std::int32_t next_seqid_ = 1;
   std::uint64_t last_sent_ms_ = 0;
-  std::uint64_t progress_ms_ = 0;  // when the last answer came, or a frame was sent while none was in flight
+  std::uint64_t progress_ms_ = 0;  // time of the last response, or of a send with nothing in flight
 };
 
 }  // namespace vow::peers

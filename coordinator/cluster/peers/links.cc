@@ -46,7 +46,7 @@ void PeerLinks::send(node::PeerMessage message) {
   {
     const std::lock_guard lock(mutex_);
     const auto found = peers_.find(node::receiver(message));
-    if (found == peers_.end()) return;  // no longer a member, or not known yet: Raft asks again
+    if (found == peers_.end()) return;  // removed or not yet known; Raft retries
     outbox = found->second.outbox;
     outbox->push(std::move(message));
     must_wake = !std::exchange(woken_, true);
@@ -62,7 +62,7 @@ void PeerLinks::refused(NodeId from, raft::Objection why) {
     if (found != peers_.end()) address = found->second.identity.address();
   }
   complain_(
-      fmt::format("a message from node {} at '{}' was refused: {}", from.value(), address, to_string(why)));
+      fmt::format("rejected a message from node {} at '{}': {}", from.value(), address, to_string(why)));
 }
 
 void PeerLinks::set_peers(const std::map<NodeId, std::string>& peers, const std::set<NodeId>& voters) {
@@ -80,7 +80,7 @@ void PeerLinks::set_peers(const std::map<NodeId, std::string>& peers, const std:
     if (node != options_.self && (voters.empty() || voters.contains(node))) other_voters.insert(node);
     if (!is_peer(node)) continue;
     Peer& peer = peers_.try_emplace(node, options_.link).first->second;
-    // An address that has not changed is no news, and the peer may have been found elsewhere since.
+    // Ignore an unchanged address: the peer may have been found elsewhere since.
     if (std::exchange(peer.address, address) != address) {
       peer.identity.look_at(address.empty() ? peer.says.peer : address);
     }
@@ -137,13 +137,13 @@ PeerLinks::Admission PeerLinks::heard_from(const FrameHeader& header) {
   return {.verdict = Verdict::duplicate, .other = peer.identity.address()};
 }
 
-// Logs from the loop, because the log may be slow and the lock is held here.
+// Logs from the loop, because logging may be slow and the caller holds the lock.
 void PeerLinks::complain_of_duplicate(const FrameHeader& header, const Peer& peer) {
   if (std::exchange(refused_process_, header.process) == header.process) return;
   std::string text = fmt::format(
-      "node {0} runs twice: at {1}, and now also at '{2}'. One has a copy of the other's data "
-      "directory. The one at {1} stays the member; the one at '{2}' is refused. Stop it, start it "
-      "with a new, empty data directory, and add it as a new member (VOW-1013)",
+      "node {0} is running twice, at {1} and at '{2}', because its data directory was copied. The process at "
+      "{1} remains the member; the one at '{2}' is rejected. Stop it, restart it with an empty data "
+      "directory, and add it as a new member (VOW-1013)",
       header.from.value(), peer.identity.address(), header.address);
   tasks_.emplace_back([this, text = std::move(text)] { options_.alarm(text); });
   wake();
@@ -153,7 +153,7 @@ void PeerLinks::answered(NodeId node, const std::string& address, const wire::pe
                          std::uint64_t asked_ms) {
   const auto who = NodeId(static_cast<std::uint64_t>(answer.node));
   const auto process = static_cast<std::uint64_t>(answer.process);
-  if (who != node || answer.verdict == Verdict::wrong_cell) return;  // the peer is not there
+  if (who != node || answer.verdict == Verdict::wrong_cell) return;  // a different node responded
   const std::lock_guard lock(mutex_);
   const auto found = peers_.find(node);
   if (found == peers_.end()) return;
@@ -184,7 +184,7 @@ machine::Members PeerLinks::what_peers_say() const {
   const std::lock_guard lock(mutex_);
   machine::Members said;
   for (const auto& [node, peer] : peers_) {
-    // What an earlier process of the peer said is out of date.
+    // Ignore addresses advertised by an earlier process of the peer.
     const bool is_the_peer = peer.says_process == peer.identity.process().value_or(0);
     if (!peer.says.peer.empty() && is_the_peer) said.emplace(node, peer.says);
   }

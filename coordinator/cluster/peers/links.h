@@ -1,13 +1,12 @@
-// The links to all other members of the cell: node::Transport on real sockets.
+// The links to all other cluster members: the socket implementation of node::Transport.
 //
-// Each peer has its own queue (queue.h) and outgoing connection (link.h), all on one thread, `vow-peers`.
-// send() never blocks: it queues the message, or drops it. Messages from peers come through PeerService.
+// Each peer has a queue (queue.h) and an outgoing connection (link.h), all served by the thread `vow-peers`.
+// send() never blocks: it queues or drops the message. Incoming messages arrive through PeerService.
 //
-// A frame carries many messages, and is made only when the connection has room for it. So the busier a link
-// is, the fewer and larger its frames are.
+// A frame is built only when the connection can send it, so a busier link sends fewer, larger frames.
 //
-// A caller is taken for the peer only if it is the process that the link finds at the peer's address
-// (identity.h). So a copied disk cannot take a member's place.
+// A sender is accepted only if it is the process that the link finds at the peer's address (identity.h), so a
+// node with a copied disk cannot replace a member.
 #pragma once
 
 #include <atomic>
@@ -35,56 +34,55 @@ class PeerLinks final : public node::Transport {
  public:
   struct Options {
     NodeId self;
-    // 0: not known yet, as on a node that waits to be added. Then it is the first cell that is heard from.
+    // 0 if unknown, as on a joining node, which adopts the cluster id of the first frame that it receives.
     CellId cell;
-    // Where others reach this node; sent along, for those who do not know it yet. May be empty.
+    // This node's addresses, advertised in every frame. May be empty.
     std::string address;
     std::string client_address = {};
     std::string http_address = {};
     std::string name = {};
-    // Drawn at each start. 0: this node speaks as older programs do, which have none.
+    // Random per start. 0 emulates a version without process ids.
     std::uint64_t process = 0;
     std::uint64_t seed = 1;
     PeerLinkOptions link;
     // Called on any thread.
     std::function<void(const std::string&)> log = [](const std::string&) {};
-    std::function<void(const std::string&)> alarm = log;  // an operator must act
+    std::function<void(const std::string&)> alarm = log;  // for errors that need an operator
   };
 
   explicit PeerLinks(Options options);
-  // Ends the thread; what waits is dropped.
+  // Stops the thread and drops queued messages.
   ~PeerLinks() override;
   PeerLinks(const PeerLinks&) = delete;
   PeerLinks& operator=(const PeerLinks&) = delete;
 
-  // All of these may be called from any thread.
+  // All methods are thread-safe.
 
   void send(node::PeerMessage message) override;
   void refused(NodeId from, raft::Objection why) override;
-  // Sets the members with their addresses, "host:port", and which of them vote; all do, if none is named.
-  // Links to nodes that are not named are closed. If an address is empty, the one that the peer states for
-  // itself is used. This node is left out, unless it is named with another address than it has: then it calls
-  // there too, in case it runs twice.
+  // Sets the members and their "host:port" addresses, and closes the links to all other nodes. Empty `voters`
+  // means that all members vote. For an empty address, the one that the peer advertises is used. This node is
+  // skipped unless its listed address differs from its actual one; that address is then probed for a
+  // duplicate process.
   void set_peers(const std::map<NodeId, std::string>& peers, const std::set<NodeId>& voters = {});
 
   struct Admission {
     wire::peer::Verdict::type verdict = wire::peer::Verdict::taken;
-    bool with_messages = true;  // of a frame that is taken: false if only the greeting is
-    std::string other = {};     // duplicate: where the process is that is taken for the sender's node
+    bool with_messages = true;  // false if only an empty frame is accepted
+    std::string other = {};     // for `duplicate`: the address of the accepted process
   };
-  // Decides by a frame's header what becomes of the frame. A sender that set_peers() did not name becomes a
-  // peer, until set_peers() is called again, so that it can be answered.
+  // Decides from its header whether to accept a frame. An unknown sender becomes a peer until the next
+  // set_peers(), so that this node can respond to it.
   [[nodiscard]] Admission heard_from(const FrameHeader& header);
 
-  // The address of another process with this node's id, if the cell takes that one for the node: then this
-  // process has no place in the cell. It is reported a second after it is known, so that the other members
-  // hear of this process too, and log it.
+  // Returns the address of another process that the cluster accepts as this node, in which case this process
+  // must stop. The result is delayed by a second, so that the other members also see this process and log it.
   [[nodiscard]] std::optional<std::string> replaced_by() const;
-  // Whether nobody answers at the address that set_peers() gave for this node, or this process itself does.
-  // Only a node that is alone in its cell needs to ask: no other member is there to refuse a copy.
+  // Returns true if no other process responds at the address that set_peers() gave for this node. Needed only
+  // in a single-node cluster, where no other member can reject a copy.
   [[nodiscard]] bool old_address_is_left() const;
 
-  // The addresses that peers state for themselves, of those peers that were heard from.
+  // Returns the addresses that peers have advertised.
   [[nodiscard]] machine::Members what_peers_say() const;
 
   void set_cell(CellId cell) { cell_ = cell.value(); }
@@ -97,13 +95,13 @@ class PeerLinks final : public node::Transport {
     explicit Peer(const PeerLinkOptions& options)
         : outbox(std::make_shared<PeerOutbox>(options.queue)), identity(options.identity) {}
     std::shared_ptr<PeerOutbox> outbox;
-    std::string address;             // as told to set_peers()
-    machine::MemberAddresses says;   // of itself
-    std::uint64_t says_process = 0;  // who said so
+    std::string address;             // as passed to set_peers()
+    machine::MemberAddresses says;
+    std::uint64_t says_process = 0;  // the process that advertised them
     PeerIdentity identity;
   };
   struct Replaced {
-    std::string by;  // where it is
+    std::string by;  // address of the other process
     std::uint64_t at_ms = 0;
   };
 
@@ -124,19 +122,19 @@ class PeerLinks final : public node::Transport {
   std::atomic<std::uint64_t> cell_;
   net::EventBase base_;
 
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::map<NodeId, Peer> peers_;
   std::optional<Replaced> replaced_;
-  std::uint64_t refused_process_ = 0;         // the last one that was reported
-  std::vector<std::function<void()>> tasks_;  // for the loop
+  std::uint64_t refused_process_ = 0;         // the last one logged
+  std::vector<std::function<void()>> tasks_;  // to run on the loop
   bool woken_ = false;
   bool closing_ = false;
 
-  Random random_;  // used on the loop only, like all that follows
+  Random random_;  // this and the following members are used only on the loop
   std::set<NodeId> other_voters_;
   std::map<NodeId, std::unique_ptr<PeerLink>> links_;
   net::Wake wake_;
-  PeerResolver resolver_;  // its answers need all of the above
+  PeerResolver resolver_;  // its callbacks use the members above
   std::thread thread_;
 };
 

@@ -1,14 +1,14 @@
-// What waits to be sent to one peer, within bounds. Not thread-safe.
+// A bounded send queue for one peer. Not thread-safe.
 //
-// Three lanes keep large messages from delaying those by which a cell lives. Every frame takes from each:
+// Three lanes keep large messages from delaying heartbeats and votes. Every frame takes from each lane:
 //
-//   small     votes, heartbeats, answers     first, up to a frame's size
-//   appends   entries of the log, in order   as much as still fits, but one at least
-//   chunks    pieces of snapshots            one, if another may be on its way
+//    small     votes, heartbeats, responses   first, up to the frame size
+//    appends   log entries, in order          as many as still fit, but at least one
+//    chunks    snapshot chunks                one, if the in-flight limit allows
 //
-// Raft sends again whatever is dropped. So a full queue drops the messages that wait, since they are older
-// than the new one. Without a connection, only the newest small messages are kept: entries and pieces of
-// snapshots would be sent again anyway once there is one.
+// Raft retransmits dropped messages, so a full queue drops the older messages in favor of the new one. While
+// offline, the queue keeps only the newest small messages: entries and chunks are resent after reconnecting
+// anyway.
 #pragma once
 
 #include <cstddef>
@@ -30,11 +30,11 @@ class PeerQueue {
  public:
   explicit PeerQueue(const PeerQueueLimits& limits) : limits_(limits) {}
 
-  // A queue begins offline.
+  // The queue is initially offline.
   void set_online(bool online);
   void push(node::PeerMessage message);
 
-  // For one frame: about `bytes_max` bytes of messages; nothing if nothing waits.
+  // The messages for one frame: about `max_bytes`, or none if the queue is empty.
   struct Batch {
     std::vector<node::PeerMessage> messages;
     std::size_t bytes = 0;
@@ -44,7 +44,7 @@ class PeerQueue {
 
   [[nodiscard]] std::size_t messages() const { return small_.size() + appends_.size() + chunks_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
-  // Messages that were dropped here, since the beginning.
+  // Returns the total number of dropped messages.
   [[nodiscard]] std::uint64_t dropped() const { return dropped_; }
 
  private:

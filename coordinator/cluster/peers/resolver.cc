@@ -21,7 +21,7 @@ Resolved look_up(const PeerAddress& address, int flags) {
   addrinfo* first = nullptr;
   const int error = ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &first);
   if (error != 0)
-    return Failure{fmt::format("the host {} cannot be found: {}", address.host, ::gai_strerror(error))};
+    return Failure{fmt::format("cannot resolve host {}: {}", address.host, ::gai_strerror(error))};
   std::vector<SocketAddress> found;
   for (const addrinfo* each = first; each != nullptr; each = each->ai_next) {
     SocketAddress& next = found.emplace_back();
@@ -41,15 +41,14 @@ struct PeerResolver::Shared {
     PeerAddress address;
     Done done;
   };
-  std::mutex mutex;  // guards what follows; held while `done` is called, so that none is called after the end
+  std::mutex mutex;  // guards the members below; held during callbacks, so that none runs after destruction
   std::condition_variable wake;
   std::deque<Question> questions;
   bool closing = false;
 };
 
 PeerResolver::PeerResolver() : shared_(std::make_shared<Shared>()) {
-  // The thread may still be stuck in a look-up when everything else has ended. So it holds nothing but what
-  // it shares with this object.
+  // The thread may still be blocked in a lookup at shutdown, so it refers only to the shared state.
   std::thread thread([shared = shared_] { run(shared); });
   pthread_setname_np(thread.native_handle(), "vow-names");
   thread.detach();

@@ -1,8 +1,7 @@
-// Finds the network addresses of a peer's name, without blocking the caller.
+// Asynchronous resolution of peer host names.
 //
-// The C library looks names up, as for everything else on the machine. That may take many seconds when a name
-// server is silent, so it happens on a separate thread, `vow-names`, one name after another. A numeric
-// address is never looked up.
+// Uses getaddrinfo(), so that the system's resolver configuration applies. A lookup can block for many
+// seconds, so lookups run sequentially on the thread `vow-names`. Numeric addresses bypass that thread.
 #pragma once
 
 #include <functional>
@@ -24,7 +23,7 @@ struct SocketAddress {
 
 using Resolved = Result<std::vector<SocketAddress>, std::string>;
 
-// Blocks while a name is looked up.
+// Resolves the address synchronously.
 [[nodiscard]] Resolved resolve(const PeerAddress& address);
 
 class PeerResolver {
@@ -32,12 +31,12 @@ class PeerResolver {
   using Done = std::function<void(Resolved)>;
 
   PeerResolver();
-  // Does not wait for a look-up that is in progress. No `done` is called any more.
+  // Does not wait for a running lookup. No callback is invoked afterwards.
   ~PeerResolver();
   PeerResolver(const PeerResolver&) = delete;
   PeerResolver& operator=(const PeerResolver&) = delete;
 
-  // For a numeric address `done` is called at once; otherwise later, on the resolver's thread.
+  // Calls `done` immediately for a numeric address, and otherwise later on the resolver thread.
   void resolve(const PeerAddress& address, Done done);
 
  private:

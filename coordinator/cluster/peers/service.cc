@@ -110,18 +110,17 @@ PeerLinks::Admission PeerService::take(const std::string& frame) {
   const FrameHeader& header = reader->header();
   if (header.to != self_) {
     complain(
-        fmt::format("node {} at '{}' has sent this node ({}) a message for node {}: correct that member's "
-                    "peer address, or let the right node listen here",
+        fmt::format("node {} at '{}' sent this node ({}) a message for node {}; correct that member's peer "
+                    "address, or start the right node here",
                     header.from.value(), header.address, self_.value(), header.to.value()));
     return {Verdict::wrong_receiver};
   }
   if (header.from == self_) {
-    // This process has called itself: it has another address than its cell knows, and both lead here.
+    // This process probed its previous address, which also reaches it.
     if (process_ != 0 && header.process == process_) return {};
     complain(fmt::format(
-        "a node at '{}' has this node's id ({}): its disk is a copy of this node's disk, or the other way "
-        "round; stop the one that is refused, and add it as a new member with an empty data directory "
-        "(VOW-1013)",
+        "a node at '{}' has this node's id ({}) because a data directory was copied; stop the rejected node, "
+        "and add it as a new member with an empty data directory (VOW-1013)",
         header.address, self_.value()));
     return {Verdict::wrong_receiver};
   }
@@ -134,8 +133,8 @@ PeerLinks::Admission PeerService::take(const std::string& frame) {
   const PeerLinks::Admission admission = links_->heard_from(header);
   if (admission.verdict == Verdict::wrong_cell) {
     complain(
-        fmt::format("node {} at '{}' is a member of cell {}, this node of cell {}: one of the two has a "
-                    "wrong peer address in its configuration",
+        fmt::format("node {} at '{}' belongs to cluster {}, but this node to cluster {}; one of them is "
+                    "configured with a wrong peer address",
                     header.from.value(), header.address, header.cell.value(), links_->cell().value()));
   }
   if (admission.verdict != Verdict::taken) return admission;
@@ -149,7 +148,7 @@ Verdict::type PeerService::take_from(FrameReader& reader) {
   const std::size_t count = messages.size();
   const bool taken = messages.empty() || deliver_(std::move(messages));
   if (reader.damaged()) {
-    complain(fmt::format("a frame from node {} at '{}' was damaged on its way", reader.header().from.value(),
+    complain(fmt::format("frame from node {} at '{}' is corrupt", reader.header().from.value(),
                          reader.header().address));
     return Verdict::damaged;
   }
@@ -159,7 +158,7 @@ Verdict::type PeerService::take_from(FrameReader& reader) {
   return Verdict::taken;
 }
 
-void PeerService::complain(const std::string& what) { log_("refused a peer's frame: " + what); }
+void PeerService::complain(const std::string& what) { log_("rejected a peer frame: " + what); }
 
 net::ServerOptions peer_server_options() {
   net::ServerOptions options;

@@ -1,8 +1,8 @@
-// The server side of the peer port. It takes other nodes' frames, and their questions before there is a cell.
-// To run it, pass it to a net::Server with peer_server_options().
+// The server side of the peer port: receives frames and discovery queries. Serve it with a
+// net::Server and peer_server_options().
 //
-// A frame for another node or from another cell is refused, and logged now and then. It means that two nodes
-// have one identity, or that an address now belongs to somebody else.
+// A frame for another node or cluster is rejected and logged, with rate limiting. It indicates a duplicate
+// node identity or a reassigned address.
 #pragma once
 
 #include <cstdint>
@@ -24,27 +24,28 @@ namespace vow::peers {
 
 class PeerService final : public net::Service {
  public:
-  // Takes the messages of one frame, which are to be handed to Node::receive() in this order. Called on any
-  // of the server's threads. False if it cannot take them: then they are lost.
+  // Receives the messages of one frame, to be passed to Node::receive() in order. Called on any server
+  // thread. Returns false if the messages were dropped.
   using Deliver = std::function<bool(std::vector<node::PeerMessage>)>;
 
   struct Figures {
     std::uint64_t frames = 0;
     std::uint64_t messages = 0;
     std::uint64_t bytes = 0;
-    std::uint64_t refused = 0;  // frames, for whatever reason
+    std::uint64_t refused = 0;  // frames, for any reason
   };
 
-  // `process` is drawn at each start, and is that of the links too. 0: like an older program, without one.
+  // `process_id` must match that of the links. 0 emulates a version without process ids.
   PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process = 0);
 
-  // Sets what discover() answers from now on. Before the first call, its answer tells nothing.
+  // Sets the response of discover(), which is initially empty.
   void set_discovery_answer(wire::peer::DiscoveryAnswer answer);
-  // From now on, frames are taken. `links` must live until stop_delivery().
+  // Starts accepting frames. `links` must remain valid until stop_delivery().
   void start_delivery(PeerLinks& links, Deliver deliver);
-  // When it returns, neither the links nor `deliver` are in use, nor will they be.
+  // Stops accepting frames, and waits until the links and `deliver` are no longer in use.
   void stop_delivery();
-  // The latest frame for this node that came while none was taken: its sender counts this node as a peer.
+  // Returns the header of the last frame received while delivery was stopped. Its sender considers this node
+  // a peer.
   [[nodiscard]] std::optional<FrameHeader> invitation() const;
   [[nodiscard]] Figures figures() const;
 
@@ -71,17 +72,17 @@ class PeerService final : public net::Service {
   net::ThrottledLog log_;
   std::vector<Codec> codecs_;  // one for each I/O thread
 
-  std::shared_mutex delivery_;  // guards these two; shared while a frame is delivered
+  std::shared_mutex delivery_;  // guards the next two members; held shared during delivery
   PeerLinks* links_ = nullptr;
   Deliver deliver_;
 
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   wire::peer::DiscoveryAnswer discovery_answer_;
   std::optional<FrameHeader> invitation_;
   Figures figures_;
 };
 
-// Options that allow frames as large as peers send them.
+// Returns server options that allow the largest peer frame.
 [[nodiscard]] net::ServerOptions peer_server_options();
 
 }  // namespace vow::peers

@@ -1,12 +1,12 @@
-// Planted bugs: the tests of the tests. In the product VOW_INJECTED_BUG(name) is the constant `false` and leaves
-// no trace. Simulators are built with VOW_BUG_INJECTION, where a bug can be switched on by its name; some checker
-// must then fire.
+// Injected bugs, which verify that the checkers detect real faults. In production builds
+// VOW_INJECTED_BUG(name) is the constant `false`. Simulators are built with VOW_BUG_INJECTION and can enable
+// a bug by name.
 #pragma once
 
 #ifdef VOW_BUG_INJECTION
 
 namespace vow::bugs {
-// The bug that is switched on, or null. One process shows one bug.
+// The name of the enabled bug, or null. At most one bug is enabled per process.
 extern const char* active;
 bool is_active(const char* name);
 }  // namespace vow::bugs

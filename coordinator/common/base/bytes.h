@@ -1,4 +1,4 @@
-// Little-endian encoding of numbers and strings, for every format that reaches a disk or a wire.
+// Little-endian encoding of integers and strings, for disk and wire formats.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ class ByteWriter {
   void u8(std::uint8_t v) { fixed(v); }
   void u32(std::uint32_t v) { fixed(v); }
   void u64(std::uint64_t v) { fixed(v); }
-  // A length of four bytes, then the bytes.
+  // Writes a four-byte length followed by the bytes.
   void bytes(std::string_view v) {
     u32(static_cast<std::uint32_t>(v.size()));
     out_.append(v);
@@ -33,8 +33,8 @@ class ByteWriter {
   std::string out_;
 };
 
-// Reads what a ByteWriter wrote. After a read past the end every value is zero or empty, and ok() is false:
-// decode the whole record, then ask once.
+// Decoder for the output of ByteWriter. After a read past the end, all reads return zero or empty values and
+// ok() is false, so callers can decode a whole record and check once.
 class ByteReader {
  public:
   explicit ByteReader(std::string_view in) : in_(in) {}
@@ -53,7 +53,7 @@ class ByteReader {
   std::uint8_t u8() { return fixed<std::uint8_t>(); }
   std::uint32_t u32() { return fixed<std::uint32_t>(); }
   std::uint64_t u64() { return fixed<std::uint64_t>(); }
-  // Points into the input.
+  // Returns a view into the input.
   std::string_view bytes() {
     const std::uint32_t n = u32();
     if (!has(n)) return {};

@@ -1,4 +1,4 @@
-// One call of one connection, until it is answered.
+// Identifies an in-flight call on a server connection.
 #pragma once
 
 #include <cstdint>
@@ -6,9 +6,9 @@
 namespace vow {
 
 struct CallId {
-  std::uint32_t io = 0;          // which I/O thread
-  std::uint32_t connection = 0;  // its slot there
-  std::uint64_t generation = 0;  // of the slot
+  std::uint32_t io = 0;          // index of the I/O thread
+  std::uint32_t connection = 0;  // connection slot in that thread
+  std::uint64_t generation = 0;  // detects reuse of the slot
   std::int32_t seqid = 0;
 };
 

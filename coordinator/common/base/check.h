@@ -1,5 +1,5 @@
-// Checks that stay on in release builds. A failed check means that a promise is already broken. To go on
-// could only spread the damage, so the process reports what it knows and stops.
+// Assertions that stay enabled in release builds. Continuing after a violated invariant could spread
+// corruption, so a failed check prints a message and aborts.
 #pragma once
 
 #include <stdexcept>
@@ -9,20 +9,20 @@
 
 namespace vow {
 
-// What a failed check becomes where tests and simulations ask for an exception instead of an abort.
+// Exception thrown by a failed check after make_checks_throw().
 class CheckFailed : public std::logic_error {
  public:
   using std::logic_error::logic_error;
 };
 
-// From here on, in this process, a failed check throws CheckFailed. For tests and simulators alone.
+// Makes failed checks throw CheckFailed instead of aborting, process-wide. For tests and simulators only.
 void make_checks_throw();
 
 [[noreturn]] void check_failed(const char* file, int line, const char* condition, const std::string& detail);
 
 }  // namespace vow
 
-// VOW_CHECK(condition, "format", arguments...): the formatted text says what was the case instead.
+// VOW_CHECK(condition, "format", arguments...): the message describes the actual state.
 #define VOW_CHECK(condition, ...)                                                      \
   do {                                                                                 \
     if (!(condition)) [[unlikely]]                                                     \

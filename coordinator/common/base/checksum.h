@@ -1,4 +1,4 @@
-// The one checksum of every format on disk: XXH3, 64 bits, little-endian input.
+// The checksum of all disk formats: 64-bit XXH3.
 #pragma once
 
 #include <cstdint>
@@ -6,7 +6,7 @@
 
 namespace vow {
 
-// `seed` chains checksums: checksum(b, checksum(a)) covers b and everything before it.
+// `seed` chains checksums: checksum(b, checksum(a)) covers both a and b.
 [[nodiscard]] std::uint64_t checksum(std::string_view data, std::uint64_t seed = 0);
 
 }  // namespace vow

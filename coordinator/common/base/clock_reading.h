@@ -1,4 +1,4 @@
-// One moment, by both clocks of a machine.
+// A simultaneous reading of the monotonic clock and the wall clock.
 #pragma once
 
 #include <cstdint>
@@ -7,7 +7,7 @@ namespace vow {
 
 struct Moment {
   std::uint64_t monotonic_ms = 0;
-  std::uint64_t wall_ms = 0;  // since 1970; may jump
+  std::uint64_t wall_ms = 0;  // since the Unix epoch; may jump
 };
 
 }  // namespace vow

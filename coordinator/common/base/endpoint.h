@@ -16,15 +16,15 @@ struct Endpoint {
   std::uint16_t port = 0;
 
   [[nodiscard]] bool is_set() const { return !host.empty(); }
-  // Whether it means every interface. That is good for listening, but others cannot connect to it.
+  // Returns true for a wildcard address, which can be listened on but not connected to.
   [[nodiscard]] bool is_any() const { return host == "0.0.0.0" || host == "::"; }
   bool operator==(const Endpoint&) const = default;
 };
 
-// An endpoint that is not set is empty text.
+// Returns an empty string if the endpoint is not set.
 [[nodiscard]] std::string to_string(const Endpoint& endpoint);
 [[nodiscard]] std::optional<Endpoint> parse_endpoint(std::string_view text);
-// Separated by commas, blanks around them ignored; empty text is an empty list.
+// Parses a comma-separated list, ignoring surrounding whitespace. An empty string is an empty list.
 [[nodiscard]] std::optional<std::vector<Endpoint>> parse_endpoints(std::string_view text);
 [[nodiscard]] std::string to_string(const std::vector<Endpoint>& endpoints);
 

@@ -1,4 +1,4 @@
-// Strong types for the numbers that must never be mistaken for one another.
+// Strongly typed identifiers and counters.
 #pragma once
 
 #include <compare>
@@ -8,7 +8,7 @@
 
 namespace vow {
 
-// A 64-bit number of one kind. Two kinds neither convert nor compare.
+// A 64-bit integer with a tag type. Values with different tags cannot be converted or compared.
 template <class Kind>
 class Number {
  public:
@@ -18,11 +18,11 @@ class Number {
   [[nodiscard]] constexpr std::uint64_t value() const { return value_; }
   [[nodiscard]] constexpr bool is_zero() const { return value_ == 0; }
   [[nodiscard]] constexpr Number next() const { return Number(value_ + 1); }
-  // The number before this one; zero stays zero.
+  // Returns the predecessor, saturating at zero.
   [[nodiscard]] constexpr Number prev() const { return Number(value_ == 0 ? 0 : value_ - 1); }
 
   constexpr Number operator+(std::uint64_t n) const { return Number(value_ + n); }
-  // How far `this` is beyond `other`; zero if it is not.
+  // Returns the difference, saturating at zero.
   constexpr std::uint64_t operator-(Number other) const {
     return value_ > other.value_ ? value_ - other.value_ : 0;
   }
@@ -39,11 +39,11 @@ std::string to_string(Number<Kind> n) {
 
 // A Raft term. Term 0 has no leader and no entries.
 using Term = Number<struct TermKind>;
-// A position in the replicated log. The first entry has index 1; 0 is before every entry.
+// A position in the replicated log. The first entry has index 1.
 using Index = Number<struct IndexKind>;
-// One node, as long as its disk lives. Drawn when its store is created, and never used again. 0 is no node.
+// A node id, generated when the node's store is created and never reused. 0 means no node.
 using NodeId = Number<struct NodeKind>;
-// A coordinator cluster: one Raft group.
+// The id of a coordinator cluster, which is one Raft group.
 using CellId = Number<struct CellKind>;
 
 }  // namespace vow

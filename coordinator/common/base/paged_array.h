@@ -1,10 +1,9 @@
-// Many small records, stored in pages. Taking a frozen view is quick, however many records there are.
+// An array of small records in copy-on-write pages, with cheap immutable views.
 //
-// freeze() copies no record: the view shares the pages. The first change to a page after a freeze copies that
-// page. So a snapshot costs the loop one pointer for each page when it begins, and a copy of a page now and
-// then while it is written.
+// freeze() copies one pointer per page and no records. The first write to a page after a freeze copies that
+// page, which spreads the cost of a snapshot over time.
 //
-// A view may be read on another thread. Pages themselves belong to one thread.
+// A view may be read on another thread. The array itself is not thread-safe.
 #pragma once
 
 #include <array>
@@ -26,11 +25,11 @@ class Pages {
  public:
   using Slot = std::uint32_t;
 
-  // The records as they were when freeze() was called.
+  // An immutable view of the records at the time of freeze().
   class Frozen {
    public:
     [[nodiscard]] std::size_t slots() const { return pages_.size() * page_records; }
-    // Null if nothing stands there.
+    // Returns null if the slot is empty.
     [[nodiscard]] const Record* at(std::size_t slot) const {
       const auto& record = pages_[slot / page_records]->records[slot % page_records];
       return record ? &*record : nullptr;
@@ -50,25 +49,25 @@ class Pages {
     return slot;
   }
   void erase(Slot slot) {
-    VOW_CHECK(at(slot) != nullptr, "nothing stands in slot {}", slot);
+    VOW_CHECK(at(slot) != nullptr, "slot {} is empty", slot);
     own(slot).reset();
     free_.push_back(slot);
     --size_;
   }
-  // Null if nothing stands there.
+  // Returns null if the slot is empty.
   [[nodiscard]] const Record* at(std::size_t slot) const {
     if (slot / page_records >= pages_.size()) return nullptr;
     const auto& record = pages_[slot / page_records].page->records[slot % page_records];
     return record ? &*record : nullptr;
   }
-  // For changing it.
+  // Returns a mutable reference, copying the page if a view may share it.
   [[nodiscard]] Record& edit(Slot slot) {
-    VOW_CHECK(at(slot) != nullptr, "nothing stands in slot {}", slot);
+    VOW_CHECK(at(slot) != nullptr, "slot {} is empty", slot);
     return *own(slot);
   }
 
   [[nodiscard]] std::size_t size() const { return size_; }
-  // Every record stands in a slot below this.
+  // Returns an exclusive upper bound on the slots in use.
   [[nodiscard]] std::size_t slots() const { return pages_.size() * page_records; }
 
   [[nodiscard]] Frozen freeze() {
@@ -82,7 +81,8 @@ class Pages {
  private:
   struct Held {
     std::shared_ptr<Page> page;
-    std::uint64_t since_freeze = 0;  // the count of freezes when it was made: no view up to then shares it
+    // Value of freezes_ when the page was created; earlier views do not share it.
+    std::uint64_t since_freeze = 0;
   };
 
   void add_page() {

@@ -1,5 +1,5 @@
-// Immutable bytes with shared ownership: the same entry waits in the log, in appends to several followers and
-// in a disk write at once, and is never copied.
+// Immutable, reference-counted bytes. The log, appends to followers and disk writes share an entry without
+// copying it.
 #pragma once
 
 #include <cstddef>

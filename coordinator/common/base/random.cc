@@ -5,7 +5,7 @@
 namespace vow {
 namespace {
 
-// splitmix64, which spreads any seed, even 0 or 1, over the whole state.
+// Spreads any seed, even 0 or 1, over the whole state.
 std::uint64_t spread(std::uint64_t& x) {
   x += 0x9e3779b97f4a7c15ULL;
   std::uint64_t z = x;
@@ -33,8 +33,8 @@ std::uint64_t Random::next() {
 }
 
 std::uint64_t Random::below(std::uint64_t bound) {
-  VOW_CHECK(bound > 0, "there is no number below zero");
-  // The top of the range is cut off so that every remainder is equally likely.
+  VOW_CHECK(bound > 0, "bound must be positive");
+  // Rejection sampling avoids modulo bias.
   const std::uint64_t limit = ~std::uint64_t{0} - ~std::uint64_t{0} % bound;
   std::uint64_t drawn = next();
   while (drawn >= limit) drawn = next();

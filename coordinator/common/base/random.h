@@ -1,5 +1,5 @@
-// A seeded source of random numbers (xoshiro256**): the same seed gives the same numbers on every machine.
-// Whoever needs randomness is handed one of these; nothing reads a random device by itself.
+// A deterministic random number generator (xoshiro256**): a seed yields the same sequence on every machine.
+// Components receive a Random instead of reading a random device.
 #pragma once
 
 #include <array>
@@ -14,13 +14,13 @@ class Random {
   explicit Random(std::uint64_t seed);
 
   std::uint64_t next();
-  // Uniform in [0, bound).
+  // Returns a uniform value in [0, bound).
   std::uint64_t below(std::uint64_t bound);
-  // Uniform in [low, high], both included.
+  // Returns a uniform value in [low, high].
   std::uint64_t between(std::uint64_t low, std::uint64_t high);
-  // True with this probability.
+  // Returns true with the given probability.
   bool chance(double probability);
-  // A separate source. Its numbers do not depend on how many are drawn from this one later.
+  // Returns an independent generator, unaffected by later use of this one.
   Random fork() { return Random(next()); }
 
  private:

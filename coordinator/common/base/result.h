@@ -1,4 +1,4 @@
-// A value or the reason why there is none. Neither may be ignored.
+// A value or an error. Ignoring a Result is a compiler warning.
 #pragma once
 
 #include <optional>
@@ -29,15 +29,15 @@ class [[nodiscard]] Result {
   explicit operator bool() const { return ok(); }
 
   T& value() & {
-    VOW_CHECK(ok(), "a failed result has no value");
+    VOW_CHECK(ok(), "value() called on a failed result");
     return std::get<0>(state_);
   }
   const T& value() const& {
-    VOW_CHECK(ok(), "a failed result has no value");
+    VOW_CHECK(ok(), "value() called on a failed result");
     return std::get<0>(state_);
   }
   T&& value() && {
-    VOW_CHECK(ok(), "a failed result has no value");
+    VOW_CHECK(ok(), "value() called on a failed result");
     return std::get<0>(std::move(state_));
   }
   T& operator*() & { return value(); }
@@ -47,7 +47,7 @@ class [[nodiscard]] Result {
   const T* operator->() const { return &value(); }
 
   const E& error() const {
-    VOW_CHECK(!ok(), "a good result has no error");
+    VOW_CHECK(!ok(), "error() called on a successful result");
     return std::get<1>(state_);
   }
 
@@ -65,7 +65,7 @@ class [[nodiscard]] Result<void, E> {
   [[nodiscard]] bool ok() const { return !error_.has_value(); }
   explicit operator bool() const { return ok(); }
   const E& error() const {
-    VOW_CHECK(!ok(), "a good result has no error");
+    VOW_CHECK(!ok(), "error() called on a successful result");
     return *error_;
   }
 

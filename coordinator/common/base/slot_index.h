@@ -1,10 +1,10 @@
-// Finds numbered slots by the hash of their keys. It holds no keys: the owner of the slots compares them.
+// A hash index from keys to slot numbers. It stores no keys; the caller compares them.
 //
-// An entry has eight bytes: the slot, and a part of the hash. The tables use open addressing, so most
-// searches touch one cache line, and a search for an absent key ends there. No insertion waits for the whole
-// index to grow: there are many small tables, and each grows by itself, in microseconds.
+// An entry has eight bytes: the slot and part of the hash. Open addressing lets most lookups, including
+// misses, touch one cache line. The index is sharded into small tables that grow independently, so a rehash
+// takes microseconds.
 //
-// Invariant: no place is empty between the one that an entry's hash asks for and the one where it stands.
+// Invariant: there is no empty bucket between an entry's home bucket and its actual bucket.
 #pragma once
 
 #include <array>
@@ -21,7 +21,7 @@ class SlotIndex {
   using Slot = std::uint32_t;
   static constexpr Slot no_slot = ~Slot{0};
 
-  // The first slot with this hash for which `is` returns true; no_slot if there is none.
+  // Returns the first slot with this hash for which `matches` is true, or no_slot.
   template <class Is>
   [[nodiscard]] Slot find(std::size_t hash, Is is) const {
     const Table& table = tables_[table_of(hash)];
@@ -33,15 +33,15 @@ class SlotIndex {
       if (entry.tag == tag && is(entry.slot)) return entry.slot;
     }
   }
-  // There may be others with the same hash.
+  // Adds a slot. Several slots may have the same hash.
   void insert(std::size_t hash, Slot slot) {
-    VOW_CHECK(slot != no_slot, "there are no more than {} slots", no_slot);
+    VOW_CHECK(slot != no_slot, "the limit of {} slots is reached", no_slot);
     Table& table = tables_[table_of(hash)];
     if ((table.size + 1) * 4 > table.entries.size() * 3) table.grow();
     table.place({static_cast<std::uint32_t>(hash), slot});
     ++size_;
   }
-  // It must be there.
+  // Removes a slot, which must be present.
   void erase(std::size_t hash, Slot slot) {
     Table& table = tables_[table_of(hash)];
     const auto tag = static_cast<std::uint32_t>(hash);
@@ -62,7 +62,7 @@ class SlotIndex {
     Slot slot = no_slot;
   };
   struct Table {
-    std::vector<Entry> entries;  // a power of two of them, at least a quarter empty
+    std::vector<Entry> entries;  // the size is a power of two; the load factor is at most 3/4
     std::size_t size = 0;
 
     [[nodiscard]] std::size_t mask() const { return entries.size() - 1; }
@@ -72,7 +72,7 @@ class SlotIndex {
       entries[at] = entry;
       ++size;
     }
-    // The entries behind the hole move up, as far as their hashes allow.
+    // Backward-shift deletion, which preserves the invariant.
     void vacate(std::size_t hole) {
       for (std::size_t at = (hole + 1) & mask(); entries[at].slot != no_slot; at = (at + 1) & mask()) {
         const std::size_t is_from_home = (at - entries[at].tag) & mask();
@@ -92,9 +92,9 @@ class SlotIndex {
       }
     }
   };
-  // So few that their heads stay in the processor's cache.
+  // Small enough for the table headers to stay in the CPU cache.
   static constexpr std::size_t table_count = 128;
-  // Uses other bits of the hash than those that choose the place within the table.
+  // Uses different hash bits from those that select the bucket.
   static std::size_t table_of(std::size_t hash) { return hash >> 40 & (table_count - 1); }
 
   std::array<Table, table_count> tables_;

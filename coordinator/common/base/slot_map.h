@@ -1,6 +1,7 @@
-// A hash map whose values never move, and which grows in small steps (slot_index.h).
+// A hash map with stable value addresses and incremental growth (slot_index.h).
 //
-// Erasing a value calls its clear(). The memory that the value keeps then serves the next one in its place.
+// erase() calls the value's clear() instead of destroying it, so the next value in that slot reuses its
+// memory.
 #pragma once
 
 #include <cstdint>
@@ -15,13 +16,13 @@ namespace vow {
 template <class Key, class Value>
 class SlotMap {
  public:
-  // Null if there is none.
+  // Returns null if the key is absent.
   [[nodiscard]] Value* find(const Key& key) {
     const Slot slot = slot_of(key, std::hash<Key>{}(key));
     return slot == SlotIndex::no_slot ? nullptr : &record(slot).value;
   }
   [[nodiscard]] const Value* find(const Key& key) const { return const_cast<SlotMap*>(this)->find(key); }
-  // Makes it if there is none.
+  // Inserts an empty value if the key is absent.
   [[nodiscard]] Value& operator[](const Key& key) {
     const std::size_t hash = std::hash<Key>{}(key);
     Slot slot = slot_of(key, hash);
@@ -46,12 +47,12 @@ class SlotMap {
   }
   [[nodiscard]] std::size_t size() const { return index_.size(); }
 
-  // (Key, Value), in no particular order.
+  // Calls `visit(key, value)` for every entry, in unspecified order.
   template <class Each>
   void for_each(Each each) const {
     for (std::size_t part = 0; part < parts(); ++part) for_each_in(part, each);
   }
-  // To go through the whole map in parts, a little at a time.
+  // Returns the number of pages, for incremental iteration with for_each_in_page().
   [[nodiscard]] std::size_t parts() const { return pages_.size(); }
   template <class Each>
   void for_each_in(std::size_t part, Each each) const {

@@ -1,4 +1,4 @@
-// A list of plain values that is usually short. Up to `in_place` values need no allocation of their own.
+// A vector of trivially copyable values that stores up to `inline_capacity` elements without allocating.
 #pragma once
 
 #include <algorithm>
@@ -13,7 +13,7 @@ namespace vow {
 
 template <class Value, std::size_t in_place>
 class Few {
-  static_assert(std::is_trivially_copyable_v<Value>, "values are copied as they move");
+  static_assert(std::is_trivially_copyable_v<Value>, "Value must be trivially copyable");
 
  public:
   using value_type = Value;
@@ -48,7 +48,7 @@ class Few {
   [[nodiscard]] const Value* end() const { return data() + size_; }
 
   void push_back(const Value& value) {
-    const Value kept = value;  // it may be an element of this list
+    const Value kept = value;  // `value` may alias an element
     if (size_ == capacity_) reserve(std::size_t{capacity_} * 2);
     data()[size_++] = kept;
   }
@@ -59,7 +59,7 @@ class Few {
     elsewhere_ = std::move(more);
     capacity_ = static_cast<std::uint32_t>(count);
   }
-  // Keeps its memory.
+  // Retains the capacity.
   void clear() { size_ = 0; }
 
  private:
@@ -67,7 +67,7 @@ class Few {
   [[nodiscard]] const Value* data() const { return elsewhere_ ? elsewhere_.get() : here_.data(); }
 
   std::array<Value, in_place> here_{};
-  std::unique_ptr<Value[]> elsewhere_;  // if there were ever more than fit here
+  std::unique_ptr<Value[]> elsewhere_;  // set once the size has exceeded the inline capacity
   std::uint32_t size_ = 0;
   std::uint32_t capacity_ = in_place;
 };

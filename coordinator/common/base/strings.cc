@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view replacement = "\xef\xbf\xbd";
 
-// The bytes of the character that `text` begins with; 0 if it begins with none.
+// Returns the length of the first UTF-8 sequence in `text`, or 0 if it is invalid.
 std::size_t utf8_size(std::string_view text) {
   const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
   const unsigned char first = byte(0);
@@ -26,7 +26,7 @@ std::size_t utf8_size(std::string_view text) {
   for (std::size_t i = 1; i < size; ++i) {
     if ((byte(i) & 0xc0) != 0x80) return 0;
   }
-  // Overlong forms, surrogates, and beyond U+10FFFF.
+  // Reject overlong forms, surrogates, and code points above U+10FFFF.
   const bool is_wrong = (first == 0xe0 && byte(1) < 0xa0) || (first == 0xed && byte(1) > 0x9f) ||
                         (first == 0xf0 && byte(1) < 0x90) || (first == 0xf4 && byte(1) > 0x8f);
   return is_wrong ? 0 : size;
@@ -80,7 +80,7 @@ std::size_t edits_between(std::string_view a, std::string_view b) {
 }
 
 std::optional<std::string> nearest(std::string_view word, const std::vector<std::string>& known) {
-  constexpr std::size_t word_size_max = 64;  // nobody meant anything longer
+  constexpr std::size_t word_size_max = 64;  // longer input is not a typo
   if (word.size() > word_size_max) return std::nullopt;
   std::optional<std::string> best;
   std::size_t best_edits = std::max<std::size_t>(2, word.size() / 3) + 1;
@@ -94,10 +94,10 @@ std::optional<std::string> nearest(std::string_view word, const std::vector<std:
 }
 
 std::string no_such(std::string_view kind, std::string_view word, const std::vector<std::string>& known) {
-  const std::string begins = fmt::format("there is no {} {}", kind, quoted(word));
+  const std::string begins = fmt::format("unknown {} {}", kind, quoted(word));
   if (const auto meant = nearest(word, known)) return fmt::format("{}; did you mean \"{}\"?", begins, *meant);
   if (known.empty()) return fmt::format("{}; none is expected here", begins);
-  return fmt::format("{}; expected are {}", begins, fmt::join(known, ", "));
+  return fmt::format("{}; expected one of: {}", begins, fmt::join(known, ", "));
 }
 
 }  // namespace vow

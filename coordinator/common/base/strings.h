@@ -1,4 +1,4 @@
-// Text that came from elsewhere, made fit to be shown.
+// Helpers for parsing and displaying untrusted strings.
 #pragma once
 
 #include <cstdint>
@@ -9,26 +9,27 @@
 
 namespace vow {
 
-// The same text, with U+FFFD in place of every byte that is not part of valid UTF-8.
+// Replaces every byte that is not valid UTF-8 with U+FFFD.
 [[nodiscard]] std::string as_utf8(std::string_view text);
 
-// Whether the text has no control characters.
+// Returns true if `text` has no control characters.
 [[nodiscard]] bool is_printable(std::string_view text);
 
-// For error texts: quoted, valid UTF-8, without control characters, and cut short.
+// Quotes `text` for an error message, truncating it and replacing control characters and invalid UTF-8.
 [[nodiscard]] std::string quoted(std::string_view text);
 
-// A decimal number of up to 64 bits and nothing else; none if it is not.
+// Parses the whole of `text` as an unsigned 64-bit decimal integer.
 [[nodiscard]] std::optional<std::uint64_t> parse_number(std::string_view text);
 
-// How many insertions, removals and replacements of characters lie between the two.
+// Returns the Levenshtein distance.
 [[nodiscard]] std::size_t edits_between(std::string_view a, std::string_view b);
 
-// The one among `known` that was probably meant; none if nothing is near.
+// Returns the entry of `known` that is most similar to `word`, or nullopt if none is close.
 [[nodiscard]] std::optional<std::string> nearest(std::string_view word,
                                                  const std::vector<std::string>& known);
 
-// "no such field \"nonse\"; did you mean \"nonce\"?", or what there is to choose from.
+// Formats an error for an unknown name, with a suggestion or the valid choices: `unknown field "nonse"; did
+// you mean "nonce"?`
 [[nodiscard]] std::string no_such(std::string_view kind, std::string_view word,
                                   const std::vector<std::string>& known);
 

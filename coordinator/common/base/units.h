@@ -1,4 +1,4 @@
-// Durations and sizes as people write them: `250ms`, `10s`, `2m`, `24h`; `512`, `64MB` (10^6), `1GiB` (2^30).
+// Human-readable durations and sizes: `250ms`, `10s`, `2m`, `24h`; `512`, `64MB` (10^6), `1GiB` (2^30).
 #pragma once
 
 #include <cstdint>
@@ -10,15 +10,15 @@
 
 namespace vow {
 
-// A number needs its unit, but for 0.
+// Parses a duration. The unit is required, except for 0.
 [[nodiscard]] std::optional<std::uint64_t> parse_duration_ms(std::string_view text);
 [[nodiscard]] std::optional<std::uint64_t> parse_size_bytes(std::string_view text);
 
-// In the largest unit that is exact; reading the text back gives the same number.
+// Formats the value in the largest exact unit, so that it round-trips through the parser.
 [[nodiscard]] std::string format_duration(std::uint64_t ms);
 [[nodiscard]] std::string format_size(std::uint64_t bytes);
 
-// For people, rounded: `3.4s`, `2m 10s`.
+// Formats a rounded duration for display: `3.4s`, `2m 10s`.
 [[nodiscard]] std::string about(std::uint64_t ms);
 
 }  // namespace vow

@@ -20,8 +20,7 @@ namespace {
 
 constexpr std::size_t depth_max = 16;
 
-// If several members have one name, the parser itself keeps the last. Then this server could understand
-// something else than another careful reader.
+// Rejects duplicate keys. POCO would keep the last one, while another parser might keep the first.
 class StrictHandler final : public Poco::JSON::ParseHandler {
  public:
   void startObject() override {
@@ -34,7 +33,7 @@ class StrictHandler final : public Poco::JSON::ParseHandler {
   }
   void key(const std::string& name) override {
     if (!names_.back().insert(name).second) {
-      throw Poco::JSON::JSONException(fmt::format("the field {} is there twice", quoted(name)));
+      throw Poco::JSON::JSONException(fmt::format("duplicate field {}", quoted(name)));
     }
     ParseHandler::key(name);
   }
@@ -45,7 +44,7 @@ class StrictHandler final : public Poco::JSON::ParseHandler {
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-// The first whole number outside of strings that exceeds 64 bits. The parser takes 2^64 for 0.
+// Returns the first integer outside of strings that exceeds 64 bits. POCO would parse 2^64 as 0.
 std::string_view find_too_large_number(std::string_view text) {
   bool in_string = false;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -76,11 +75,11 @@ Result<Poco::JSON::Object::Ptr, std::string> parse_object(std::string_view text)
   if (is_blank(text)) return Poco::JSON::Object::Ptr(new Poco::JSON::Object);
   const std::string_view too_large = find_too_large_number(text);
   if (!too_large.empty()) {
-    return Failure{fmt::format("the body holds the number {}, which is larger than any that is expected here",
+    return Failure{fmt::format("the number {} in the body is out of range",
                                quoted(too_large))};
   }
   if (text.find('\0') != std::string_view::npos) {
-    return Failure{std::string("the body is not valid JSON: it holds a zero byte")};
+    return Failure{std::string("the body is not valid JSON: it contains a NUL byte")};
   }
   try {
     Poco::JSON::Handler::Ptr handler = new StrictHandler;
@@ -97,7 +96,7 @@ Result<Poco::JSON::Object::Ptr, std::string> parse_object(std::string_view text)
 std::optional<Poco::Dynamic::Var> parse_value(std::string_view text) {
   if (is_blank(text)) return std::nullopt;
   const auto wrapped = parse_object(fmt::format("{{\"value\":{}}}", text));
-  // Else a text such as `1,"other":2` would pass.
+  // The size check rejects input such as `1,"other":2`.
   if (!wrapped || (*wrapped)->size() != 1) return std::nullopt;
   return (*wrapped)->get("value");
 }

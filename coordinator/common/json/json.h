@@ -1,4 +1,4 @@
-// JSON texts from elsewhere, and values as JSON text.
+// Strict parsing of untrusted JSON, and serialization.
 #pragma once
 
 #include <optional>
@@ -16,14 +16,13 @@ using Value = Poco::Dynamic::Var;
 using Object = Poco::JSON::Object::Ptr;
 using Array = Poco::JSON::Array::Ptr;
 
-// Parses `text`, which must be an object; an empty text is an empty object. The error is a sentence. Apart
-// from what is not JSON, it refuses a member that is there twice, whole numbers beyond 64 bits, and nesting
-// deeper than any request's.
+// Parses a JSON object, or returns an error message. Blank input is an empty object. Also rejects duplicate
+// keys, integers that exceed 64 bits, and deep nesting.
 [[nodiscard]] Result<Poco::JSON::Object::Ptr, std::string> parse_object(std::string_view text);
-// Likewise, but for any value; none if it is not valid.
+// Parses any JSON value under the same rules. Returns nullopt if it is invalid.
 [[nodiscard]] std::optional<Poco::Dynamic::Var> parse_value(std::string_view text);
 
-// On one line, without spaces between.
+// Serializes `value` without whitespace.
 [[nodiscard]] std::string print(const Poco::Dynamic::Var& value);
 
 }  // namespace vow::json

@@ -12,7 +12,7 @@ namespace vow::net {
   return static_cast<std::uint64_t>(now.tv_sec) * 1000 + static_cast<std::uint64_t>(now.tv_nsec) / 1'000'000;
 }
 [[nodiscard]] inline std::uint64_t steady_ms() { return clock_ms(CLOCK_MONOTONIC); }
-// Several times cheaper, but sometimes a few milliseconds behind. Never compare it with steady_ms().
+// Several times cheaper than steady_ms(), but may lag by a few milliseconds. Do not compare the two.
 [[nodiscard]] inline std::uint64_t coarse_ms() { return clock_ms(CLOCK_MONOTONIC_COARSE); }
 
 }  // namespace vow::net

@@ -12,7 +12,7 @@ namespace vow::net {
 
 namespace {
 
-// If more bytes of answers than this are collected, they are sent before the turn ends.
+// Output above this size is flushed before the end of the iteration.
 constexpr std::size_t flush_bytes = 64u << 10;
 // A buffer larger than this is freed when it is empty.
 constexpr std::size_t idle_capacity_max = 16u << 10;
@@ -47,7 +47,7 @@ void Connection::close(std::string_view why) {
 }
 
 void Connection::readable() {
-  // Reads only once a turn, so that other connections are served too.
+  // Read once per iteration, for fairness among connections.
   const std::span<std::uint8_t> buffer = io_.read_buffer();
   const ssize_t got = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
   if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
@@ -72,14 +72,14 @@ void Connection::hand_over(Bytes arrived) {
   if (any) called_ = true;
   if (!had_part || any) partial_since_ms_ = io_.now_ms();
   if (state_ == State::closed) return;
-  if (!complaint.empty()) return close("it sent a malformed call: " + complaint);
+  if (!complaint.empty()) return close("malformed call: " + complaint);
   if (status == FrameCutter::Status::too_large)
     return close(
-        fmt::format("it announced a frame of more than the allowed {} bytes", core_.options.frame_bytes_max));
-  if (status == FrameCutter::Status::empty) return close("it sent an empty frame");
+        fmt::format("frame exceeds the limit of {} bytes", core_.options.frame_bytes_max));
+  if (status == FrameCutter::Status::empty) return close("empty frame");
   const std::size_t charge = cutter_.kept() > 0 ? cutter_.capacity() : 0;
   if (!core_.partial.changes(std::exchange(partial_charged_, charge), charge))
-    return close("all connections together hold too many bytes of unfinished frames");
+    return close("the server's memory limit for partial frames is exceeded");
   if (is_full()) pause();
 }
 
@@ -151,23 +151,23 @@ void Connection::flush() {
   }
   const std::size_t charge = unsent() > 0 ? out_.capacity() : 0;
   if (!core_.unsent.changes(std::exchange(unsent_charged_, charge), charge))
-    return close("all connections together hold too many bytes of answers that are not taken");
-  // One answer may be as large as it is: a list of transactions, say.
+    return close("the server's memory limit for unsent responses is exceeded");
+  // A single response, such as a list of transactions, may have any size.
   if (unsent() > 4 * core_.options.unsent_bytes_max + last_answer_bytes_)
-    return close(fmt::format("it leaves {} bytes of answers untaken", unsent()));
+    return close(fmt::format("the client has not read {} bytes of responses", unsent()));
   if (is_full()) pause();
 }
 
 void Connection::sweep(std::uint64_t now_ms) {
   const ServerOptions& options = core_.options;
   if (state_ == State::closed) return;
-  // Answers that are collected for the end of this turn have not been offered to the peer yet.
+  // Output buffered in this iteration has not been offered to the peer yet, so it does not count.
   if (writable_.is_enabled() && now_ms - taken_ms_ > options.slow_peer_ms)
-    return close(fmt::format("it took no answers for {} ms", now_ms - taken_ms_));
+    return close(fmt::format("the client read no responses for {} ms", now_ms - taken_ms_));
   if (state_ == State::reading && cutter_.kept() > 0 && now_ms - partial_since_ms_ > options.frame_ms_max)
-    return close(fmt::format("a frame was not whole after {} ms", now_ms - partial_since_ms_));
+    return close(fmt::format("frame still incomplete after {} ms", now_ms - partial_since_ms_));
   if (!called_ && now_ms - active_ms_ > options.first_call_ms_max && cutter_.kept() == 0)
-    return close(fmt::format("it made no call in its first {} ms", now_ms - active_ms_));
+    return close(fmt::format("no call within {} ms of connecting", now_ms - active_ms_));
   if (calls_in_flight_ == 0 && unsent() == 0 && now_ms - active_ms_ > options.idle_ms) close();
 }
 

@@ -1,15 +1,15 @@
-// One connection of a server, on its I/O thread.
+// A server connection, owned by one I/O thread.
 //
-//            too many calls in flight, or too many unsent bytes
-//   reading ───────────────────────────────────────────────────▶ paused
-//      │    ◀───────────────────────────────────────────────────    │
-//      │                    half of the limits                      │
-//      └──────────────▶ closed ◀────────────────────────────────────┘
-//          end of the stream, an error, misbehaviour, silence
+//             too many calls in flight, or too many unsent bytes
+//    reading ───────────────────────────────────────────────────▶ paused
+//       │    ◀───────────────────────────────────────────────────    │
+//       │                 down to half of the limits                 │
+//       └──────────────▶ closed ◀────────────────────────────────────┘
+//           end of stream, I/O error, protocol violation, timeout
 //
-//   reading   whatever arrives is cut into frames, and each is a call
-//   paused    nothing is read. Bytes not yet handed over are kept: at most one read and a frame
-//   closed    final; the I/O thread destroys the connection at the end of its turn
+//    reading   input is split into frames, and each frame is dispatched as a call
+//    paused    nothing is read; undispatched input (at most one read and one frame) stays buffered
+//    closed    final; the I/O thread destroys the connection at the end of the iteration
 #pragma once
 
 #include <cstdint>
@@ -33,23 +33,23 @@ class Connection {
   Connection& operator=(const Connection&) = delete;
 
   [[nodiscard]] bool is_closed() const { return state_ == State::closed; }
-  // Closes the connection. `why` is given, and logged, if the client has misbehaved.
+  // Closes the connection. A non-empty `reason` describes client misbehavior and is logged.
   void close(std::string_view why = {});
 
-  // The buffer in which the answers of this turn are collected.
+  // Starts a response frame and returns the output buffer.
   [[nodiscard]] std::string& begin_answer();
   void end_answer();
-  // One of the calls in flight has ended.
+  // Marks an in-flight call as finished.
   void ended_call();
-  // Sends the collected answers, as far as the socket accepts them.
+  // Sends as much buffered output as the socket accepts.
   void flush();
-  // The connection is paused, but has fallen to half of the limits.
+  // Returns true if the connection is paused and usage has fallen to half of the limits.
   [[nodiscard]] bool can_resume() const;
-  // Hands over what was kept, then reads again.
+  // Dispatches buffered input and resumes reading.
   void resume();
-  // Closes the connection if one of its time limits has passed.
+  // Closes the connection if one of its timeouts has expired.
   void sweep(std::uint64_t now_ms);
-  // Whether it is in the I/O thread's list of connections that have work at the end of the turn.
+  // Whether the connection is scheduled for a flush at the end of the iteration.
   bool is_listed = false;
 
  private:
@@ -72,15 +72,15 @@ class Connection {
   FrameCutter cutter_;
   std::size_t partial_charged_ = 0;
   std::size_t calls_in_flight_ = 0;
-  bool called_ = false;  // whether a first call has arrived
+  bool called_ = false;  // whether any call has arrived
 
   std::string out_;
-  std::size_t sent_ = 0;  // of out_
+  std::size_t sent_ = 0;  // bytes of out_ already sent
   std::size_t frame_begin_ = 0;
   std::size_t last_answer_bytes_ = 0;
   std::size_t unsent_charged_ = 0;
 
-  // When the incomplete frame began, when the client last took answers, and when anything last happened.
+  // When the partial frame started, when the client last accepted output, and when any I/O last occurred.
   std::uint64_t partial_since_ms_ = 0;
   std::uint64_t taken_ms_ = 0;
   std::uint64_t active_ms_ = 0;

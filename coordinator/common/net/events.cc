@@ -12,11 +12,11 @@ namespace vow::net {
 
 EventBase::EventBase() {
   event_config* config = event_config_new();
-  VOW_CHECK(config != nullptr, "no memory for an event loop's configuration");
+  VOW_CHECK(config != nullptr, "cannot allocate an event loop configuration");
   event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
   base_.reset(event_base_new_with_config(config));
   event_config_free(config);
-  VOW_CHECK(base_ != nullptr, "cannot make an event loop: {}", std::strerror(errno));
+  VOW_CHECK(base_ != nullptr, "cannot create an event loop: {}", std::strerror(errno));
 }
 
 void EventBase::turn() { event_base_loop(base_.get(), EVLOOP_ONCE); }
@@ -27,18 +27,18 @@ Event::Event(const EventBase& base, int socket, short what, std::function<void()
     (*static_cast<std::function<void()>*>(self))();
   };
   event_.reset(event_new(base.get(), socket, what, call, action_.get()));
-  VOW_CHECK(event_ != nullptr, "no memory for an event");
+  VOW_CHECK(event_ != nullptr, "cannot allocate an event");
 }
 
 void Event::enable() {
   if (enabled_) return;
-  VOW_CHECK(event_add(event_.get(), nullptr) == 0, "cannot wait for an event: {}", std::strerror(errno));
+  VOW_CHECK(event_add(event_.get(), nullptr) == 0, "cannot add an event: {}", std::strerror(errno));
   enabled_ = true;
 }
 
 void Event::enable_after(std::uint64_t ms) {
   const timeval after{static_cast<time_t>(ms / 1000), static_cast<suseconds_t>(ms % 1000 * 1000)};
-  VOW_CHECK(event_add(event_.get(), &after) == 0, "cannot wait for a timer: {}", std::strerror(errno));
+  VOW_CHECK(event_add(event_.get(), &after) == 0, "cannot add a timer: {}", std::strerror(errno));
   enabled_ = true;
 }
 
@@ -56,7 +56,7 @@ Wake::Wake(const EventBase& base, std::function<void()> action)
                   "cannot read an eventfd: {}", std::strerror(errno));
         action();
       }) {
-  VOW_CHECK(descriptor_ >= 0, "cannot make an eventfd: {}", std::strerror(errno));
+  VOW_CHECK(descriptor_ >= 0, "cannot create an eventfd: {}", std::strerror(errno));
   event_.enable();
 }
 

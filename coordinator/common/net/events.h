@@ -1,4 +1,4 @@
-// Classes that own libevent's handles.
+// RAII wrappers for libevent.
 #pragma once
 
 #include <cstdint>
@@ -10,12 +10,12 @@
 
 namespace vow::net {
 
-// An event loop that one thread runs. It takes no locks, so other threads can only wake it, by a Wake.
+// A single-threaded event loop without locks. Other threads may only wake it, through a Waker.
 class EventBase {
  public:
   EventBase();
   [[nodiscard]] event_base* get() const { return base_.get(); }
-  // Waits for events and handles those that are there.
+  // Waits for events and runs their callbacks.
   void turn();
 
  private:
@@ -25,11 +25,11 @@ class EventBase {
   std::unique_ptr<event_base, Free> base_;
 };
 
-// Runs its action on the loop's thread whenever it is enabled and its condition holds.
+// An event that runs its action on the loop when it is enabled and triggered.
 class Event {
  public:
   Event() = default;
-  // `what`: EV_READ or EV_WRITE of a socket, EV_PERSIST with them; or a timer (socket -1).
+  // `flags` is EV_READ or EV_WRITE, optionally with EV_PERSIST. For a timer, `socket` is -1.
   Event(const EventBase& base, int socket, short what, std::function<void()> action);
   void enable();
   void enable_after(std::uint64_t ms);

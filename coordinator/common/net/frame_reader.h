@@ -1,5 +1,4 @@
-// Cuts a stream of bytes into frames. Memory is allocated only for bytes that have arrived: a frame's
-// declared length is compared with the limit, and nothing more.
+// Splits a byte stream into frames. Memory is allocated only for received bytes, never for a declared length.
 #pragma once
 
 #include <cstdint>
@@ -13,16 +12,16 @@ namespace vow::net {
 class FrameCutter {
  public:
   enum class Status : std::uint8_t {
-    fed,        // all whole frames are handed over
-    stopped,    // `each` wanted no more frames; feed({}) continues
-    too_large,  // a frame declares more than the limit; the stream is useless from here
-    empty,      // a frame declares the length 0; the stream is useless, too
+    fed,        // all complete frames were delivered
+    stopped,    // `on_frame` returned false; feed({}) continues
+    too_large,  // a frame exceeds the limit; the stream is unusable
+    empty,      // a frame has length 0; the stream is unusable
   };
 
   explicit FrameCutter(std::uint32_t frame_bytes_max) : frame_bytes_max_(frame_bytes_max) {}
 
-  // Hands the message of each complete frame to `each(Bytes) -> bool`, which returns whether it takes more.
-  // The messages are valid until this returns. `at_end` is called before that, for callers that collect them.
+  // Passes the message of each complete frame to `on_frame(Bytes)` until that returns false. Then calls
+  // `on_end`, while the messages are still valid, so that callers can process them as a batch.
   template <class Each, class AtEnd>
   [[nodiscard]] Status feed(Bytes arrived, Each each, AtEnd at_end) {
     if (kept_.empty()) {
@@ -45,9 +44,9 @@ class FrameCutter {
     return feed(arrived, each, [] {});
   }
 
-  // Bytes that wait for the rest of their frame, or to be taken.
+  // Returns the number of buffered bytes that have not been delivered.
   [[nodiscard]] std::size_t kept() const { return kept_.size(); }
-  // Memory that holds them.
+  // Returns the capacity of the buffer.
   [[nodiscard]] std::size_t capacity() const { return kept_.capacity(); }
 
  private:
@@ -81,7 +80,7 @@ class FrameCutter {
 
   std::uint32_t frame_bytes_max_;
   std::string kept_;
-  std::size_t wanted_ = 0;  // the incomplete frame is whole once this many bytes are kept
+  std::size_t wanted_ = 0;  // buffer size at which the partial frame is complete
 };
 
 }  // namespace vow::net

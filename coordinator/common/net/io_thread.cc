@@ -83,7 +83,7 @@ void IoThread::run_posted() {
 }
 
 void IoThread::end_turn() {
-  // A connection that resumes makes new calls, whose answers may be ready at once.
+  // A resumed connection dispatches more calls, which may complete immediately.
   while (!listed_.empty()) {
     listed_now_.swap(listed_);
     bool resumed = false;
@@ -132,7 +132,7 @@ void IoThread::forget(const CallId& id) {
 }
 
 Connection* IoThread::find(const CallId& call) {
-  VOW_CHECK(call.io == index_, "a call of I/O thread {} was answered on {}", call.io, index_);
+  VOW_CHECK(call.io == index_, "a call of I/O thread {} was completed on thread {}", call.io, index_);
   const Slot& slot = slots_[call.connection];
   return slot.generation == call.generation ? slot.connection.get() : nullptr;
 }

@@ -1,7 +1,7 @@
-// One I/O thread of a server: an event loop and the connections that were given to it.
+// An I/O thread of a server: an event loop and its connections.
 //
-// A turn: wait for events, read what has arrived, hand it over as calls, let the service end its burst, run
-// what other threads have posted, and then send the collected answers, once for each connection.
+// Each iteration waits for events, reads input and dispatches it as calls, ends the service's batch, runs
+// posted tasks, and then flushes each connection once.
 #pragma once
 
 #include <cstdint>
@@ -25,12 +25,12 @@ class IoThread final : public Io {
   ~IoThread() override { stop(); }
 
   void start();
-  // Closes its connections and ends the thread. What is posted from then on is dropped.
+  // Closes the connections and joins the thread. Tasks posted later are dropped.
   void stop();
 
-  // Takes over an accepted socket. To be called before start(), or on this thread as a task.
+  // Takes ownership of an accepted socket. Must be called before start() or on this thread.
   void adopt(Socket socket);
-  // For connections, and for a listener, which lives on the first thread.
+  // Returns the event loop, for connections and the listener.
   [[nodiscard]] const EventBase& base() const { return base_; }
 
   [[nodiscard]] std::uint32_t index() const override { return index_; }
@@ -42,12 +42,12 @@ class IoThread final : public Io {
 
   [[nodiscard]] IoFigures& figures() { return figures_; }
 
-  // For connections.
+  // The following methods are used by connections.
   [[nodiscard]] std::span<std::uint8_t> read_buffer() { return read_buffer_; }
   [[nodiscard]] std::uint64_t now_ms();
-  // Notes that the connection has work at the end of this turn.
+  // Schedules the connection for a flush at the end of this iteration.
   void list(Connection& connection);
-  // The connection has closed.
+  // Releases the slot of a closed connection.
   void forget(const CallId& id);
 
  private:
@@ -67,7 +67,7 @@ class IoThread final : public Io {
   EventBase base_;
   IoFigures figures_;
   std::vector<std::uint8_t> read_buffer_;
-  std::uint64_t now_ms_ = 0;  // 0: the clock has not been read in this turn
+  std::uint64_t now_ms_ = 0;  // cached per iteration; 0 if not yet read
   std::vector<Slot> slots_;
   std::vector<std::uint32_t> free_slots_;
   std::vector<Connection*> listed_;
@@ -78,11 +78,11 @@ class IoThread final : public Io {
   std::vector<std::function<void()>> running_;
   bool stopping_ = false;
 
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::vector<std::function<void()>> posted_;
   bool ended_ = false;
 
-  std::unique_ptr<Wake> wake_;  // exists until the thread has ended; guarded by the mutex
+  std::unique_ptr<Wake> wake_;  // guarded by mutex_; null after stop()
   std::thread thread_;
 };
 

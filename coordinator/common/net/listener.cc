@@ -11,7 +11,7 @@ namespace vow::net {
 
 namespace {
 
-constexpr int accepts_max = 64;  // within one turn
+constexpr int accepts_max = 64;  // per iteration
 constexpr std::uint64_t retry_ms = 100;
 constexpr std::uint64_t between_lines_ms = 10'000;
 
@@ -36,8 +36,8 @@ void Listener::accept_all() {
     }
     if (errno == EAGAIN) return;
     if (errno == EINTR || errno == ECONNABORTED || errno == EPROTO) continue;
-    // No descriptors or memory are left: asking again at once would only spin.
-    core_.drops.line(fmt::format("new clients cannot be accepted: {}; is the limit of open files too low?",
+    // Out of file descriptors or memory. An immediate retry would spin.
+    core_.drops.line(fmt::format("cannot accept connections: {}; check the open file limit",
                                  std::strerror(errno)));
     acceptable_.disable();
     retry_.enable_after(retry_ms);
@@ -51,24 +51,24 @@ void Listener::refuse(std::string_view why) {
   const std::uint64_t now_ms = steady_ms();
   if (now_ms < say_again_at_ms_) return;
   say_again_at_ms_ = now_ms + between_lines_ms;
-  core_.drops.line(fmt::format("connections refused: {}; {}", std::exchange(refused_, 0), why));
+  core_.drops.line(fmt::format("connections rejected: {}; {}", std::exchange(refused_, 0), why));
 }
 
 void Listener::admit(Socket accepted) {
   if (accepted.get() >= core_.options.descriptors_max) {
     return refuse(
-        fmt::format("{} files are open, connections among them, and the last ones are kept for the "
-                    "node itself: raise the limit (LimitNOFILE, ulimit -n)",
+        fmt::format("too many open files ({}); the remaining descriptors are reserved for the node: raise the "
+                    "limit (LimitNOFILE, ulimit -n)",
                     accepted.get()));
   }
   if (core_.connections.fetch_add(1, std::memory_order_relaxed) >= core_.options.connections_max) {
     core_.connections.fetch_sub(1, std::memory_order_relaxed);
-    return refuse(fmt::format("{} are open, as many as may be", core_.options.connections_max));
+    return refuse(fmt::format("the limit of {} connections is reached", core_.options.connections_max));
   }
   core_.accepted.fetch_add(1, std::memory_order_relaxed);
   set_connection_options(accepted);
   IoThread* io = ios_[next_++ % ios_.size()].get();
-  // If the server stops before the task runs, the socket is closed together with the task.
+  // If the server stops before the task runs, destroying the task closes the socket.
   const auto carried = std::make_shared<Socket>(std::move(accepted));
   io->post([io, carried] { io->adopt(std::move(*carried)); });
 }

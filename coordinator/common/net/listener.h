@@ -12,7 +12,7 @@ namespace vow::net {
 
 class Listener {
  public:
-  // Belongs to the thread `on`. Create and destroy it only while that thread does not run.
+  // Runs on `thread`, which must not be running when the listener is created or destroyed.
   Listener(ServerCore& core, Socket socket, IoThread& on, const std::vector<std::shared_ptr<IoThread>>& ios);
   Listener(const Listener&) = delete;
   Listener& operator=(const Listener&) = delete;
@@ -26,9 +26,9 @@ class Listener {
   const Socket socket_;
   const std::vector<std::shared_ptr<IoThread>>& ios_;
   std::size_t next_ = 0;
-  std::uint64_t refused_ = 0;  // since the last line about them in the log
+  std::uint64_t refused_ = 0;  // since the last log message
   std::uint64_t say_again_at_ms_ = 0;
-  Event acceptable_;  // declared after socket_, so that it ends before the socket is closed
+  Event acceptable_;  // declared after socket_, so that it is freed before the socket is closed
   Event retry_;
 };
 

@@ -17,22 +17,22 @@ constexpr std::size_t head_bytes_min = 12;  // version and type, length of the n
 FrameInput::FrameInput() { setReadBuffer(nullptr, 0); }
 
 void FrameInput::reset(Bytes message) {
-  // Thrift wants a buffer that it could also write to, but here it only reads.
+  // Thrift requires a mutable buffer, but only reads from it.
   setReadBuffer(const_cast<std::uint8_t*>(message.data()), static_cast<std::uint32_t>(message.size()));
-  // Otherwise all bytes that this input has ever read would count against the limit for one message.
+  // Otherwise the bytes of all earlier messages would count against the message size limit.
   resetConsumedMessageSize();
 }
 
 std::uint32_t FrameInput::readSlow(std::uint8_t*, std::uint32_t) {
-  throw TTransportException(TTransportException::END_OF_FILE, "it ends too early");
+  throw TTransportException(TTransportException::END_OF_FILE, "truncated message");
 }
 
 void FrameInput::writeSlow(const std::uint8_t*, std::uint32_t) {
-  throw TTransportException(TTransportException::NOT_OPEN, "an input is not written to");
+  throw TTransportException(TTransportException::NOT_OPEN, "the transport is read-only");
 }
 
 const std::uint8_t* FrameInput::borrowSlow(std::uint8_t*, std::uint32_t*) {
-  throw TTransportException(TTransportException::END_OF_FILE, "it ends too early");
+  throw TTransportException(TTransportException::END_OF_FILE, "truncated message");
 }
 
 MessageReader::MessageReader(const MessageLimits& limits)
@@ -58,7 +58,7 @@ std::optional<MessageReader::Head> MessageReader::begin(Bytes message) {
 
 void MessageReader::reset(Bytes bytes) {
   input_->reset(bytes);
-  // An element takes a byte at least, so a small frame cannot make its reader allocate much.
+  // An element occupies at least one byte, so a small frame cannot cause a large allocation.
   protocol_->setContainerSizeLimit(
       static_cast<std::int32_t>(std::clamp<std::size_t>(bytes.size(), 1, limits_.container_elements_max)));
 }

@@ -1,4 +1,4 @@
-// One Thrift message in a frame: reading it within limits, and writing it.
+// Reads and writes framed Thrift messages, with size limits.
 //
 //   frame    length (4 bytes, big-endian), then that many bytes: the message
 //   message  0x8001, 0, type; name; seqid; then a struct of arguments, a result or an exception
@@ -26,14 +26,14 @@ struct MessageLimits {
   std::uint32_t container_elements_max = 10'000;
 };
 
-// Reads bytes that somebody else owns. Reading past their end throws, whatever length was declared.
+// A transport that reads from a borrowed buffer. Reading past the end throws, regardless of declared lengths.
 class FrameInput final
     : public apache::thrift::transport::TVirtualTransport<FrameInput,
                                                           apache::thrift::transport::TBufferBase> {
  public:
   FrameInput();
   void reset(Bytes message);
-  // This one copies directly. TVirtualTransport hides it with a loop that costs a call for each number.
+  // Use the direct copy; TVirtualTransport hides it behind a loop that costs a call per integer.
   using TBufferBase::readAll;
   [[nodiscard]] std::size_t left() const { return static_cast<std::size_t>(rBound_ - rBase_); }
 
@@ -43,7 +43,7 @@ class FrameInput final
   const std::uint8_t* borrowSlow(std::uint8_t* buf, std::uint32_t* len) override;
 };
 
-// Appends to a string.
+// A transport that appends to a string.
 class FrameOutput final : public apache::thrift::transport::TVirtualTransport<FrameOutput> {
  public:
   void reset(std::string& out) { out_ = &out; }
@@ -55,7 +55,7 @@ class FrameOutput final : public apache::thrift::transport::TVirtualTransport<Fr
   std::string* out_ = nullptr;
 };
 
-// Reads one message after another, without allocating for any of them.
+// A reusable message decoder that does not allocate per message.
 class MessageReader {
  public:
   explicit MessageReader(const MessageLimits& limits);
@@ -65,18 +65,18 @@ class MessageReader {
     std::string_view name;  // points into the message
     std::int32_t seqid = 0;
   };
-  // Begins to read `message`. None if it is not a Thrift message.
+  // Starts reading `message` and returns its header, or nullopt if it is not a Thrift message.
   [[nodiscard]] std::optional<Head> begin(Bytes message);
-  // For the generated structs' read(). Throws TException on whatever is malformed or beyond a limit.
+  // Returns the protocol for a generated read(), which throws TException on malformed or oversized input.
   [[nodiscard]] apache::thrift::protocol::TProtocol* body() { return protocol_.get(); }
-  // Reads `object` and checks that nothing follows it. Returns what is wrong, or an empty text.
+  // Reads `object`, which must end the message. Returns an error message, or an empty string on success.
   template <class Struct>
   [[nodiscard]] std::string read(Struct& object) {
     try {
       object.read(protocol_.get());
-      if (input_->left() > 0) return "bytes follow its end";
+      if (input_->left() > 0) return "trailing bytes after the message";
     } catch (const apache::thrift::transport::TTransportException&) {
-      return "it ends too early, or declares more than it holds";
+      return "truncated message";
     } catch (const apache::thrift::TException& e) {
       return e.what();
     }
@@ -91,7 +91,7 @@ class MessageReader {
   const std::shared_ptr<apache::thrift::protocol::TBinaryProtocolT<FrameInput>> protocol_;
 };
 
-// Appends messages to strings.
+// A reusable message encoder that appends to strings.
 class MessageWriter {
  public:
   MessageWriter();
@@ -110,11 +110,11 @@ class MessageWriter {
   const std::shared_ptr<apache::thrift::protocol::TBinaryProtocolT<FrameOutput>> protocol_;
 };
 
-// Big-endian, like all numbers in Thrift's messages.
+// Big-endian, like all integers in the Thrift binary protocol.
 [[nodiscard]] std::uint32_t load_u32(const std::uint8_t* from);
 void store_u32(char* to, std::uint32_t value);
 
-// Room for a frame's length at the end of `out`; end_frame() fills it in.
+// Appends a placeholder for the frame length and returns its offset, for end_frame().
 [[nodiscard]] std::size_t begin_frame(std::string& out);
 void end_frame(std::string& out, std::size_t begin);
 

@@ -17,12 +17,12 @@ void DropLog::line(std::string_view text) {
     return;
   }
   ++lines_;
-  const std::string others = silenced_ == 0 ? "" : fmt::format(" ({} others were not logged)", silenced_);
+  const std::string others = silenced_ == 0 ? "" : fmt::format(" ({} more messages suppressed)", silenced_);
   silenced_ = 0;
   log_(fmt::format("rpc: {}{}", text, others));
 }
 
-// What exists between start() and stop().
+// The state that exists between start() and stop().
 class Server::Running {
  public:
   Running(const ServerOptions& options, const std::shared_ptr<Service>& service, Socket socket)
@@ -34,7 +34,7 @@ class Server::Running {
     for (const auto& io : ios_) io->start();
   }
   ~Running() {
-    // The first thread accepts the connections. Once it has ended, the others are given no new ones.
+    // The first thread accepts connections, so the others receive no new ones once it has stopped.
     for (const auto& io : ios_) io->stop();
     listener_.reset();
   }
@@ -73,7 +73,7 @@ Server::Server(const ServerOptions& options, std::shared_ptr<Service> service)
 Server::~Server() { stop(); }
 
 Result<std::uint16_t, std::string> Server::start() {
-  VOW_CHECK(!running_, "the server has been started already");
+  VOW_CHECK(!running_, "the server is already running");
   VOW_CHECK(options_.io_threads > 0, "a server needs an I/O thread");
   auto socket = listen_at(options_.address, options_.port);
   if (!socket) return Failure{socket.error()};

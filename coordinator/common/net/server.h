@@ -1,22 +1,18 @@
-// A framed Thrift server, binary protocol, on a few I/O threads (libevent).
+// A framed Thrift server (binary protocol) on a few libevent I/O threads.
 //
-// It promises:
-//   - Any number of a connection's calls can be in flight at once. An answer is sent as soon as it is there,
-//     and has the seqid of its call.
-//   - No thread waits for a call. Answers may come from any thread, and leave in batches.
-//   - Memory is bounded by the options, whatever clients do. It is allocated for bytes that have arrived,
-//     never for a length that was only declared.
-//   - Misbehaviour affects only the connection that it comes from. A malformed call closes it, with a line in
-//     the log (few a second; the rest are counted). If a peer takes no answers, first nothing more is read
-//     from it, and then the connection is closed.
+// - Calls on a connection are pipelined. Responses are sent as they become ready, matched by seqid.
+// - No thread blocks on a call. Responses may come from any thread and are sent in batches.
+// - The options bound memory use, whatever clients do. Memory is never allocated for a declared length.
+// - A misbehaving client affects only its own connection. Disconnects are logged, with rate limiting.
 //
-//   a connection is closed when                                      but only paused when
-//   a frame or message is malformed, or larger than allowed          calls_in_flight_max calls are unanswered
-//   a frame trickles in for longer than frame_ms_max                 unsent_bytes_max bytes of answers wait
-//   no first call comes within first_call_ms_max
-//   answers wait, and none are taken for slow_peer_ms
-//   nothing is in flight for idle_ms
-//   it would exceed a total of the server's memory
+// A connection is paused while it has max_calls_in_flight calls or max_unsent_bytes of output. It is closed
+// if:
+// - a frame or message is malformed or too large;
+// - a frame stays incomplete for frame_timeout_ms;
+// - the first call does not arrive within first_call_timeout_ms;
+// - the client reads no pending output for write_timeout_ms;
+// - it is idle for idle_timeout_ms; or
+// - it would exceed a server-wide memory limit.
 #pragma once
 
 #include <cstdint>
@@ -32,45 +28,45 @@
 namespace vow::net {
 
 struct ServerOptions {
-  std::string address = "127.0.0.1";  // IPv4, IPv6 or a host's name
-  std::uint16_t port = 0;             // 0: any that is free
+  std::string address = "127.0.0.1";  // IPv4, IPv6 or a host name
+  std::uint16_t port = 0;             // 0 selects a free port
   std::size_t io_threads = 2;
-  std::string thread_name = "vow-rpc";  // at most 12 characters; a number is added
+  std::string thread_name = "vow-rpc";  // at most 12 characters; an index is appended
 
   // The service limits the strings and containers within a frame.
   std::uint32_t frame_bytes_max = 1u << 20;
 
   std::size_t connections_max = 10'000;
-  // Connections whose file descriptor is this number or higher are refused, which keeps the last descriptors
-  // for others. The system always gives out the lowest free one, so this many files are open by then.
+  // Connections with a file descriptor at or above this number are rejected, which reserves the remaining
+  // descriptors. The kernel assigns the lowest free descriptor, so this also limits the open files.
   int descriptors_max = std::numeric_limits<int>::max();
-  // Limits of one connection.
+  // Per-connection limits.
   std::size_t calls_in_flight_max = 1024;
-  std::size_t unsent_bytes_max = 1u << 20;  // pause; at four times this, and one answer more, it is dropped
+  std::size_t unsent_bytes_max = 1u << 20;  // pauses; four times this plus one response closes
   std::uint64_t slow_peer_ms = 10'000;
   std::uint64_t idle_ms = 300'000;
   std::uint64_t frame_ms_max = 10'000;
   std::uint64_t first_call_ms_max = 30'000;
-  // Limits of all connections together. Each connection may use `small_bytes` in any case, so that small
-  // honest frames and answers pass while others use up the total.
+  // Server-wide limits. Each connection may always use `guaranteed_bytes`, so that small requests and
+  // responses succeed while other connections exhaust the total.
   std::size_t partial_bytes_max_total = 64u << 20;  // frames that have not fully arrived
   std::size_t unsent_bytes_max_total = 256u << 20;
   static constexpr std::size_t small_bytes = 4096;
 
-  // Called from the I/O threads, one at a time.
+  // Called from the I/O threads, never concurrently.
   std::function<void(std::string)> log = [](const std::string&) {};
 };
 
-// Totals since the start, except `connections`, `calls_in_flight`, `partial_bytes` and `unsent_bytes`, which
-// are current values.
+// Cumulative counters, except for the gauges `connections`, `calls_in_flight`, `partial_bytes` and
+// `unsent_bytes`.
 struct ServerFigures {
   std::uint64_t connections = 0;
   std::uint64_t accepted = 0;
-  std::uint64_t refused = 0;  // over connections_max or descriptors_max
-  std::uint64_t dropped = 0;  // closed by us, for misbehaviour
+  std::uint64_t refused = 0;  // over max_connections or max_descriptors
+  std::uint64_t dropped = 0;  // closed by the server for misbehavior
   std::uint64_t calls = 0;
   std::uint64_t calls_in_flight = 0;
-  std::uint64_t pauses = 0;  // back-pressure: a connection was not read for a while
+  std::uint64_t pauses = 0;  // times that backpressure paused a connection
   std::uint64_t bytes_in = 0;
   std::uint64_t bytes_out = 0;
   std::uint64_t partial_bytes = 0;
@@ -80,17 +76,17 @@ struct ServerFigures {
 class Server {
  public:
   Server(const ServerOptions& options, std::shared_ptr<Service> service);
-  // Stops, if stop() was not called.
+  // Calls stop().
   ~Server();
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
-  // Starts to listen. Returns the port, or why it cannot.
+  // Starts listening. Returns the port or an error message.
   [[nodiscard]] Result<std::uint16_t, std::string> start();
-  // Closes everything and ends the threads. Calls that were not answered never will be.
+  // Closes all connections and joins the threads. Pending calls receive no response.
   void stop();
 
-  // From any thread, between start() and stop().
+  // Thread-safe between start() and stop().
   [[nodiscard]] ServerFigures figures() const;
 
  private:

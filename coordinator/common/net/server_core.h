@@ -1,4 +1,4 @@
-// What the I/O threads of one server share.
+// State shared by the I/O threads of a server.
 #pragma once
 
 #include <atomic>
@@ -12,11 +12,12 @@
 
 namespace vow::net {
 
-// Bytes of all connections together.
+// A memory limit shared by all connections.
 class MemoryBudget {
  public:
   explicit MemoryBudget(std::size_t bytes_max) : bytes_max_(bytes_max) {}
-  // A connection that held `before` bytes now holds `now`. False if it was not allowed to grow.
+  // Records that a connection's usage changed from `old_bytes` to `new_bytes`. Returns false if the growth
+  // exceeds the budget.
   [[nodiscard]] bool changes(std::size_t before, std::size_t now) {
     const std::size_t sum = bytes_.fetch_add(now - before, std::memory_order_relaxed) + (now - before);
     return now <= before || now <= ServerOptions::small_bytes || sum <= bytes_max_;
@@ -28,7 +29,7 @@ class MemoryBudget {
   std::atomic<std::size_t> bytes_{0};
 };
 
-// Logs a few lines a second, and how many others it has left out.
+// A rate-limited log that reports how many messages it suppressed.
 class DropLog {
  public:
   explicit DropLog(const std::function<void(std::string)>& log) : log_(log) {}
@@ -38,7 +39,7 @@ class DropLog {
   static constexpr unsigned lines_per_s_max = 5;
 
   const std::function<void(std::string)>& log_;
-  std::mutex mutex_;  // guards what follows, and calls of log_
+  std::mutex mutex_;  // guards the members below and calls to log_
   std::uint64_t second_ = 0;
   unsigned lines_ = 0;
   std::uint64_t silenced_ = 0;
@@ -62,7 +63,7 @@ struct ServerCore {
   std::atomic<std::uint64_t> refused{0};
 };
 
-// Written by one thread, read by any.
+// A counter with one writer and any number of readers.
 class Count {
  public:
   void add(std::uint64_t n) { value_.store(get() + n, std::memory_order_relaxed); }

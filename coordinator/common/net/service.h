@@ -1,11 +1,11 @@
-// What a server serves, and how answers find their way back.
+// The interface between a server and its service.
 //
-//   any connection ──frame──▶ Service::call()          on the I/O thread of that connection
-//                             Service::end_of_burst()  there, when all that had arrived was handed over
-//   any thread ────────────▶ Io::post()                takes answers back to that thread
-//   I/O thread ────────────▶ Io::begin_answer()        writes them; they leave when the burst ends
+//    any connection ──frame──▶ Service::call()           on the connection's I/O thread
+//                              Service::on_batch_end()   on that thread, after all received calls
+//    any thread ────────────▶ Io::post()                 returns responses to that thread
+//    I/O thread ────────────▶ Io::begin_response()       buffers them until the end of the iteration
 //
-// A service decides itself where calls are carried out. It must not block in any of its functions.
+// The service chooses where calls execute. None of its methods may block.
 #pragma once
 
 #include <cstdint>
@@ -20,42 +20,42 @@
 
 namespace vow::net {
 
-// One I/O thread, as services see it.
+// A service's view of an I/O thread.
 class Io {
  public:
   virtual ~Io() = default;
-  // As in CallId::io.
+  // Returns the thread's index, as in CallId::io.
   [[nodiscard]] virtual std::uint32_t index() const = 0;
 
-  // From any thread: runs `task` on the I/O thread, soon and in order. All tasks that were posted since that
-  // thread last looked share one wake-up. After the server has stopped, tasks are dropped.
+  // Runs `task` on the I/O thread, in FIFO order. Thread-safe. Tasks posted together share one wakeup. Tasks
+  // posted after the server has stopped are dropped.
   virtual void post(std::function<void()> task) = 0;
 
-  // The functions below are for the I/O thread alone. Each call is ended once: by an answer, by
-  // end_silently() or by drop(). If its connection is gone, nothing happens.
+  // The methods below must be called on the I/O thread. Each call is completed exactly once, by
+  // end_response(), end_without_response() or drop(). They do nothing if the connection has closed.
 
-  // Returns the text to which the answer's message is to be appended before end_answer() is called. Null if
-  // the connection is gone.
+  // Returns the buffer to append the response message to before end_response(), or null if the connection has
+  // closed.
   [[nodiscard]] virtual std::string* begin_answer(const CallId& call) = 0;
   virtual void end_answer(const CallId& call) = 0;
-  // Ends a call that needs no answer.
+  // Completes a one-way call.
   virtual void end_silently(const CallId& call) = 0;
-  // Closes the connection: `why` goes to the log.
+  // Closes the connection and logs `reason`.
   virtual void drop(const CallId& call, std::string_view why) = 0;
 };
 
 class Service {
  public:
   virtual ~Service() = default;
-  // Before the first call.
+  // Called once, before the first call.
   virtual void attached(const std::vector<std::shared_ptr<Io>>& ios) = 0;
-  // Takes one complete Thrift message, without the length of its frame. `id.seqid` is not set yet: it is to
-  // be read from the message, which is valid until this returns. If the message is malformed, this returns
-  // why, and the connection is closed; otherwise it returns an empty text.
+  // Handles one Thrift message, which excludes the frame length and is valid until this method returns. The
+  // service reads the seqid from the message; `id.seqid` is unset. Returns an empty string, or an error
+  // message if the call is malformed, which closes the connection.
   [[nodiscard]] virtual std::string call(Io& io, CallId id, std::span<const std::uint8_t> message) = 0;
-  // The connection has closed: no more calls of it will come.
-  virtual void closed(Io&, const CallId& /*of the connection; no call of it*/) {}
-  // On each I/O thread, after it has handed over all calls that had arrived.
+  // Called when a connection has closed.
+  virtual void closed(Io&, const CallId& /*connection*/) {}
+  // Called on each I/O thread after it has dispatched all received calls.
   virtual void end_of_burst(Io& io) = 0;
 };
 

@@ -56,7 +56,7 @@ Result<Socket, std::string> listen_at(const std::string& address, std::uint16_t 
   addrinfo* found = nullptr;
   const int error = ::getaddrinfo(address.c_str(), std::to_string(port).c_str(), &hints, &found);
   if (error != 0)
-    return Failure{fmt::format("cannot listen at {}: no such address ({}); give an address of this machine",
+    return Failure{fmt::format("cannot listen on {}: cannot resolve the address ({}); use a local address",
                                address, ::gai_strerror(error))};
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(found, ::freeaddrinfo);
   std::string why;
@@ -66,8 +66,7 @@ Result<Socket, std::string> listen_at(const std::string& address, std::uint16_t 
     why = socket.error();
   }
   return Failure{
-      fmt::format("cannot listen at {} port {}: {}; is another process there, or is it an address of "
-                  "another machine?",
+      fmt::format("cannot listen on {} port {}: {}; check that the port is free and the address is local",
                   address, port, why)};
 }
 
@@ -83,7 +82,7 @@ std::string peer_of(const Socket& socket) {
   sockaddr_storage address{};
   socklen_t size = sizeof address;
   if (::getpeername(socket.get(), reinterpret_cast<sockaddr*>(&address), &size) != 0)
-    return "a peer that is gone";
+    return "a disconnected peer";
   return host_and_port(address, size);
 }
 

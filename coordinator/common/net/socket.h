@@ -1,4 +1,4 @@
-// A class that owns a socket, and addresses as people write them.
+// An RAII socket and related helpers.
 #pragma once
 
 #include <cstdint>
@@ -26,12 +26,12 @@ class Socket {
   int descriptor_ = -1;
 };
 
-// Listens at `address` (IPv4, IPv6 or a host's name), or says why not.
+// Listens on `address` (IPv4, IPv6 or a host name), or returns an error message.
 [[nodiscard]] Result<Socket, std::string> listen_at(const std::string& address, std::uint16_t port);
 [[nodiscard]] std::uint16_t port_of(const Socket& socket);
-// "127.0.0.1:5000", "[::1]:5000".
+// Returns the remote address, such as "127.0.0.1:5000" or "[::1]:5000".
 [[nodiscard]] std::string peer_of(const Socket& socket);
-// Makes the socket send small messages at once, and detect half-open connections even while it is idle.
+// Enables TCP_NODELAY, and keepalives to detect half-open connections.
 void set_connection_options(const Socket& socket);
 
 }  // namespace vow::net

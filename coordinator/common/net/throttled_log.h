@@ -1,4 +1,4 @@
-// A log for events that others can cause at will. It writes a line only now and then, with their number.
+// A rate-limited log for events that remote peers can trigger at will.
 #pragma once
 
 #include <chrono>
@@ -31,14 +31,14 @@ class ThrottledLog {
       kept_back = std::exchange(kept_back_, 0);
     }
     log_(kept_back == 0 ? line
-                        : fmt::format("{} ({} more like this since the last such line)", line, kept_back));
+                        : fmt::format("{} ({} similar messages suppressed)", line, kept_back));
   }
 
  private:
   static constexpr std::chrono::seconds once_in{10};
 
   const std::function<void(const std::string&)> log_;
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::optional<std::chrono::steady_clock::time_point> last_;
   std::uint64_t kept_back_ = 0;
 };

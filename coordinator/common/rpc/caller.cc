@@ -12,11 +12,11 @@ std::string_view name(CallFailure::Kind kind) {
     case CallFailure::Kind::unsent:
       return "unsent";
     case CallFailure::Kind::refused:
-      return "refused";
+      return "rejected";
     case CallFailure::Kind::unanswered:
-      return "unanswered";
+      return "no response";
     case CallFailure::Kind::garbled:
-      return "garbled";
+      return "malformed response";
   }
   return "?";
 }
@@ -37,11 +37,11 @@ void give_answer(net::MessageReader& reader, const AnswerHead& head, const CallD
   TApplicationException exception;
   CallFailure failure;
   if (const std::string why = reader.read(exception); !why.empty()) {
-    failure = {CallFailure::Kind::garbled, "the server's exception cannot be read: " + why};
+    failure = {CallFailure::Kind::garbled, "cannot decode the server's exception: " + why};
   } else {
     const bool is_certain = exception.getType() == TApplicationException::UNKNOWN_METHOD;
     failure = {is_certain ? CallFailure::Kind::refused : CallFailure::Kind::unanswered,
-               fmt::format("the server answered with an exception: {}", exception.what())};
+               fmt::format("the server returned an exception: {}", exception.what())};
   }
   done({nullptr, &failure});
 }

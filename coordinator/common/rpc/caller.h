@@ -11,15 +11,15 @@
 
 namespace vow::rpc {
 
-// Why a call has no answer.
+// The reason why a call has no response.
 struct CallFailure {
   enum class Kind : std::uint8_t {
-    // The call was certainly not carried out.
+    // The call was definitely not executed.
     unsent,   // it never left this process
-    refused,  // the server does not know the call
-    // It may have been carried out.
-    unanswered,  // the deadline passed, or the connection broke
-    garbled,     // what came back was no answer
+    refused,  // the server does not know the method
+    // The call may have been executed.
+    unanswered,  // the deadline passed or the connection failed
+    garbled,     // the response could not be decoded
   };
   Kind kind = Kind::unsent;
   std::string what;
@@ -28,10 +28,10 @@ struct CallFailure {
 
 using CallTimeout = std::chrono::milliseconds;
 
-// The encoded frame of a call. Only the seqid is missing; the sender fills it in.
+// An encoded call. The sender fills in the seqid.
 class CallFrame {
  public:
-  // Uses a frame that belongs to this thread. The next call of this function overwrites it.
+  // Encodes into a thread-local frame, which the next call to encode() overwrites.
   template <class Args>
   [[nodiscard]] static CallFrame& encode(std::string_view method, const Args& args) {
     CallFrame& frame = of_this_thread();
@@ -46,7 +46,7 @@ class CallFrame {
     net::store_u32(bytes_.data() + seqid_at_, static_cast<std::uint32_t>(seqid));
   }
   [[nodiscard]] std::string_view bytes() const { return bytes_; }
-  // The name stands after the frame's length, the version and its own length, and before the seqid.
+  // Returns the method name, which follows the frame length, the version and the name length.
   [[nodiscard]] std::string_view method() const {
     constexpr std::size_t at = net::frame_header_bytes + 8;
     return bytes().substr(at, seqid_at_ - at);
@@ -61,7 +61,7 @@ class CallFrame {
   std::size_t seqid_at_ = 0;
 };
 
-// An answer, to be read before the callback returns; or why there is none.
+// A response, valid until the callback returns, or a failure.
 struct CallOutcome {
   net::MessageReader* answer = nullptr;
   const CallFailure* failure = nullptr;
@@ -71,20 +71,20 @@ using CallDone = std::function<void(const CallOutcome&)>;
 class Caller {
  public:
   virtual ~Caller() = default;
-  // Calls `done` exactly once, at the latest when `timeout` has passed; perhaps before it returns, perhaps on
-  // another thread.
+  // Calls `done` exactly once, within `timeout`. It may run before this method returns, or on another thread.
   virtual void call(CallFrame& frame, CallTimeout timeout, CallDone done) = 0;
-  // The same, but returns only after `done` has been called.
+  // Like call(), but blocks until `done` has run.
   virtual void call_and_wait(CallFrame& frame, CallTimeout timeout, const CallDone& done) = 0;
 };
 
-// Reads the head of an answer. None if this is no answer: then the rest of the stream cannot be trusted.
+// The header of a response.
 struct AnswerHead {
   std::int32_t seqid = 0;
   bool is_exception = false;
 };
+// Returns nullopt if `message` is not a response, in which case the stream is unusable.
 [[nodiscard]] std::optional<AnswerHead> read_answer_head(net::MessageReader& reader, net::Bytes message);
-// Calls `done` with the answer that follows the head; or with a failure, if it is an exception.
+// Calls `done` with the response body, or with a failure if the response is an exception.
 void give_answer(net::MessageReader& reader, const AnswerHead& head, const CallDone& done);
 
 }  // namespace vow::rpc

@@ -11,8 +11,8 @@ namespace vow::rpc {
 
 namespace {
 
-// Where a thread waits for its one synchronous call. It lives as long as that thread, which can therefore go
-// on before the thread that wakes it has finished here.
+// State of a blocking call. It is thread-local, so it remains valid if the caller resumes before the
+// notifying thread has finished with it.
 struct Waiting {
   std::mutex mutex;
   std::condition_variable wake;
@@ -33,7 +33,7 @@ void Channel::call(CallFrame& frame, CallTimeout timeout, CallDone done) {
 }
 
 void Channel::call_and_wait(CallFrame& frame, CallTimeout timeout, const CallDone& done) {
-  VOW_CHECK(!reactor_.is_here(), "the reactor's thread cannot wait for what it is to do itself");
+  VOW_CHECK(!reactor_.is_here(), "a blocking call on the reactor thread would deadlock");
   thread_local Waiting waiting;
   waiting.is_done = false;
   link_->call(frame, timeout, [&done, here = &waiting](const CallOutcome& outcome) {

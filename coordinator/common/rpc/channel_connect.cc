@@ -1,4 +1,4 @@
-// How a channel gets its connection.
+// Name resolution and connection setup for Channel::Link.
 #include <cerrno>
 #include <cstring>
 #include <memory>
@@ -14,7 +14,7 @@
 
 namespace vow::rpc {
 
-// A look-up of a name's addresses. It may outlive the link.
+// A pending DNS lookup. It may outlive the link.
 struct Channel::Link::Resolving {
   Link* link = nullptr;
 
@@ -41,7 +41,7 @@ void Channel::Link::resolve() {
     const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(found, ::freeaddrinfo);
     return resolved(found, {});
   }
-  if (resolving_ != nullptr) return;  // the look-up of the last attempt serves this one too
+  if (resolving_ != nullptr) return;  // reuse the lookup of the previous attempt
   hints.ai_flags = 0;
   resolving_ = new Resolving{this};
   evdns_getaddrinfo(reactor_.resolver(), options_.host.c_str(), port.c_str(), &hints, Resolving::answered,
@@ -49,12 +49,12 @@ void Channel::Link::resolve() {
 }
 
 void Channel::Link::resolved(const addrinfo* found, const std::string& why) {
-  if (connect_by_ms_ == 0) return;  // too late
+  if (connect_by_ms_ == 0) return;  // the attempt has timed out
   if (found == nullptr)
-    return broke(fmt::format("no address is known for the name {}: {}", options_.host, why));
+    return broke(fmt::format("cannot resolve host {}: {}", options_.host, why));
   std::size_t count = 0;
   for (const addrinfo* each = found; each != nullptr; each = each->ai_next) ++count;
-  // Each attempt takes the next of the name's addresses.
+  // Successive attempts rotate through the addresses.
   const addrinfo* chosen = found;
   for (std::size_t i = failures_ % count; i > 0; --i) chosen = chosen->ai_next;
   connect(*chosen);
@@ -62,7 +62,7 @@ void Channel::Link::resolved(const addrinfo* found, const std::string& why) {
 
 void Channel::Link::connect(const addrinfo& to) {
   socket_ = net::Socket(::socket(to.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (!socket_.is_open()) return broke(fmt::format("no socket to be had: {}", std::strerror(errno)));
+  if (!socket_.is_open()) return broke(fmt::format("cannot create a socket: {}", std::strerror(errno)));
   net::set_connection_options(socket_);
   readable_ = net::Event(reactor_.base(), socket_.get(), EV_READ | EV_PERSIST, [this] { readable(); });
   writable_ = net::Event(reactor_.base(), socket_.get(), EV_WRITE | EV_PERSIST, [this] { writable(); });

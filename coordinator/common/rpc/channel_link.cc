@@ -15,7 +15,7 @@ namespace vow::rpc {
 
 namespace {
 
-constexpr int reads_max = 4;  // within one turn
+constexpr int reads_max = 4;  // per iteration
 constexpr std::size_t idle_capacity_max = 1u << 20;
 
 }  // namespace
@@ -45,9 +45,9 @@ std::string Channel::Link::objection(std::uint64_t now_ms) const {
 
 std::string Channel::Link::objection_to_more() const {
   if (pending_.size() >= options_.calls_in_flight_max)
-    return fmt::format("{} calls wait for {} already", pending_.size(), where());
+    return fmt::format("too many calls in flight ({}) to {}", pending_.size(), where());
   if (out_.size() >= options_.unsent_bytes_max)
-    return fmt::format("{} takes nothing: {} bytes wait to be sent", where(), out_.size());
+    return fmt::format("the send buffer for {} is full ({} bytes)", where(), out_.size());
   return {};
 }
 
@@ -158,7 +158,7 @@ void Channel::Link::send() {
                                 MSG_NOSIGNAL | MSG_DONTWAIT);
     if (took < 0 && errno == EINTR) continue;
     if (took < 0 && errno == EAGAIN) return writable_.enable();
-    if (took < 0) return broke(fmt::format("the connection to {} broke: {}", where(), std::strerror(errno)));
+    if (took < 0) return broke(fmt::format("the connection to {} failed: {}", where(), std::strerror(errno)));
     taken_ += static_cast<std::size_t>(took);
     sent_ += static_cast<std::uint64_t>(took);
   }
@@ -169,7 +169,7 @@ void Channel::Link::readable() {
   for (int i = 0; i < reads_max; ++i) {
     const ssize_t got = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    if (got < 0) return broke(fmt::format("the connection to {} broke: {}", where(), std::strerror(errno)));
+    if (got < 0) return broke(fmt::format("the connection to {} failed: {}", where(), std::strerror(errno)));
     if (got == 0) return broke(fmt::format("{} closed the connection", where()));
     bool is_sound = true;
     arrived_.clear();
@@ -180,9 +180,9 @@ void Channel::Link::readable() {
           return true;
         },
         [&] { is_sound = give_answers(); });
-    if (!is_sound) return broke(fmt::format("{} sent what is no answer", where()));
+    if (!is_sound) return broke(fmt::format("{} sent an invalid response", where()));
     if (status != net::FrameCutter::Status::fed)
-      return broke(fmt::format("{} sent a frame of a size that is not allowed", where()));
+      return broke(fmt::format("{} sent a frame with an invalid size", where()));
     if (static_cast<std::size_t>(got) < buffer.size()) return;
   }
 }
@@ -250,15 +250,15 @@ void Channel::Link::expire() {
   timer_at_ms_ = 0;
   const std::uint64_t now_ms = net::coarse_ms();
   if (connect_by_ms_ != 0 && now_ms >= connect_by_ms_)
-    return broke(fmt::format("no connection to {} within {} ms", where(), options_.connect_ms_max));
+    return broke(fmt::format("connecting to {} timed out after {} ms", where(), options_.connect_ms_max));
   std::vector<PendingCall> calls;
   {
     const std::lock_guard lock(mutex_);
     calls = pending_.take_if([&](const PendingCall& call) { return call.deadline_ms <= now_ms; });
     earliest_deadline_ms_ = pending_.earliest_deadline_ms().value_or(0);
   }
-  // The frames of calls that were not sent yet remain in the queue, and may still be sent.
-  const CallFailure failure{CallFailure::Kind::unanswered, fmt::format("no answer from {} in time", where())};
+  // Unsent frames of expired calls remain queued and may still be sent.
+  const CallFailure failure{CallFailure::Kind::unanswered, fmt::format("timed out waiting for a response from {}", where())};
   for (const PendingCall& call : calls) call.done({nullptr, &failure});
   arm_timer();
 }

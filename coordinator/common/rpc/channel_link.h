@@ -1,4 +1,4 @@
-// The inside of a channel: what all threads share, under a mutex, and what belongs to the reactor's thread.
+// The implementation of Channel. Its state is either guarded by a mutex or confined to the reactor thread.
 #pragma once
 
 #include <mutex>
@@ -20,19 +20,19 @@ class Channel::Link final : public Reactor::Member {
   void call(CallFrame& frame, CallTimeout timeout, CallDone done);
   [[nodiscard]] Figures figures() const;
 
-  // What follows is for the reactor's thread alone.
+  // The remaining methods must be called on the reactor thread.
   void end_of_turn() override;
-  // Closes the channel for ever.
+  // Closes the channel permanently.
   void close();
-  // The name has been resolved. If it could not be, `found` is null and `why` says why.
+  // Handles the result of name resolution. On failure, `found` is null and `reason` is set.
   void resolved(const addrinfo* found, const std::string& why);
 
  private:
   struct Resolving;
   enum class State : std::uint8_t { down, connecting, up, waiting, closed };
 
-  // A call that was made on the reactor's thread, such as by a callback. All such calls of a turn are added
-  // together at its end, under one lock. Their frames are in `staged_bytes_`.
+  // A call made on the reactor thread, typically from a callback. Staged calls are queued together at the end
+  // of the iteration, under one lock. Their frames are in `staged_bytes_`.
   struct Staged {
     std::uint64_t deadline_ms = 0;
     std::size_t bytes = 0;
@@ -40,13 +40,13 @@ class Channel::Link final : public Reactor::Member {
     CallDone done;
   };
 
-  // Why no call can be accepted now; empty if one can. The reactor's thread may call the first function
-  // without the mutex, because no other thread changes what it reads.
+  // Return the reason why a call cannot be accepted, or an empty string. The reactor thread may call
+  // check_state() without the mutex, because no other thread writes the fields that it reads.
   [[nodiscard]] std::string objection(std::uint64_t now_ms) const;
   [[nodiscard]] std::string objection_to_more() const;
   void stage(const CallFrame& frame, std::uint64_t deadline_ms, CallDone done);
   void take_staged();
-  // Gives the call a seqid. The caller holds the mutex, and adds the call's frame next.
+  // Registers a call and returns its seqid. The caller holds the mutex and must append the frame next.
   [[nodiscard]] std::int32_t add(std::uint64_t deadline_ms, std::size_t bytes, CallDone done);
   void resolve();
   void connect(const addrinfo& to);
@@ -54,7 +54,7 @@ class Channel::Link final : public Reactor::Member {
   void connected();
   void send();
   void readable();
-  // False if one of the messages that arrived is not an answer.
+  // Completes the calls whose responses have arrived. Returns false if a message is not a response.
   [[nodiscard]] bool give_answers();
   void broke(const std::string& why);
   void expire();
@@ -64,18 +64,18 @@ class Channel::Link final : public Reactor::Member {
   Reactor& reactor_;
   const ChannelOptions options_;
 
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   State state_ = State::down;
   PendingCalls pending_;
-  std::string out_;             // frames that were not handed to the socket yet
-  std::uint64_t position_ = 0;  // where `out_` ends, in the stream of all bytes for this connection
+  std::string out_;             // frames not yet passed to the socket
+  std::uint64_t position_ = 0;  // stream offset of the end of `out_`
   bool listed_ = false;
   std::string why_down_;
   std::uint64_t waits_until_ms_ = 0;
-  std::uint64_t earliest_deadline_ms_ = 0;  // no call's deadline is earlier than this; 0: no call waits
+  std::uint64_t earliest_deadline_ms_ = 0;  // lower bound on all deadlines; 0 if no call is pending
   Figures figures_;
 
-  // Used by the reactor's thread alone, which is also the only one that changes `state_`.
+  // Confined to the reactor thread, which is also the only writer of `state_`.
   std::vector<Staged> staged_;
   std::string staged_bytes_;
   std::vector<net::Bytes> arrived_;
@@ -89,16 +89,16 @@ class Channel::Link final : public Reactor::Member {
   net::Event readable_;
   net::Event writable_;
   net::Event timer_;
-  std::uint64_t timer_at_ms_ = 0;  // 0: not running
+  std::uint64_t timer_at_ms_ = 0;  // 0 if not armed
   std::uint64_t connect_by_ms_ = 0;
   net::FrameCutter cutter_;
   net::MessageReader reader_;
   std::string sending_;
-  std::size_t taken_ = 0;   // bytes of sending_ that the socket has accepted
-  std::uint64_t sent_ = 0;  // bytes that it has accepted in this connection
+  std::size_t taken_ = 0;   // bytes of sending_ written to the socket
+  std::uint64_t sent_ = 0;  // bytes written on this connection
   bool any_answer_ = false;
-  unsigned failures_ = 0;           // since the last answer
-  Resolving* resolving_ = nullptr;  // owned by the look-up that is in progress
+  unsigned failures_ = 0;           // since the last response
+  Resolving* resolving_ = nullptr;  // owned by the pending lookup
 };
 
 }  // namespace vow::rpc

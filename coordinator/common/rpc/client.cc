@@ -27,11 +27,11 @@ CallResult<Answer> read(const CallOutcome& outcome) {
   Results results;
   results.success = &answer;
   if (std::string why = outcome.answer->read(results); !why.empty())
-    return garbled("the answer cannot be read: " + why);
+    return garbled("cannot decode the response: " + why);
   if (results.__isset.success) return answer;
   if constexpr (requires { results.problem; })
     if (results.__isset.problem) return Failure{CallError{std::move(results.problem)}};
-  return garbled("the answer is neither a result nor a problem");
+  return garbled("the response has neither a result nor an error");
 }
 
 template <class Results, class Answer>
@@ -56,15 +56,15 @@ std::string CallError::text() const {
   return problem()->why;
 }
 
-// Defines both forms of a call, with the types that Thrift has generated for it.
-#define VOW_DEFINE(name, Request, Answer)                                                        \
-  CallResult<Answer> Client::name(const Request& request, CallTimeout timeout) {                 \
+// Defines the synchronous and asynchronous stubs of a method.
+#define VOW_DEFINE(name, Request, Response)                                                        \
+  CallResult<Response> Client::name(const Request& request, CallTimeout timeout) {                 \
     CallFrame& frame = frame_of<wire::Coordinator_##name##_pargs>(#name, request);               \
-    return wait<wire::Coordinator_##name##_presult, Answer>(caller_, frame, timeout);            \
+    return wait<wire::Coordinator_##name##_presult, Response>(caller_, frame, timeout);            \
   }                                                                                              \
-  void Client::name(const Request& request, CallTimeout timeout, Done<Answer> done) {            \
+  void Client::name(const Request& request, CallTimeout timeout, Done<Response> done) {            \
     CallFrame& frame = frame_of<wire::Coordinator_##name##_pargs>(#name, request);               \
-    start<wire::Coordinator_##name##_presult, Answer>(caller_, frame, timeout, std::move(done)); \
+    start<wire::Coordinator_##name##_presult, Response>(caller_, frame, timeout, std::move(done)); \
   }
 VOW_CALLS(VOW_DEFINE)
 

@@ -1,9 +1,9 @@
-// The calls of thrift/client.thrift, typed: each synchronous, or asynchronous with a `Done`.
+// Typed synchronous and asynchronous stubs for thrift/client.thrift.
 //
-//   rpc::Reactor reactor;
-//   rpc::Channel channel(reactor, {.host = "127.0.0.1", .port = 7400});
-//   rpc::Client client(channel);
-//   if (const auto answer = client.outcome(question, 1s)) use(answer->verdict);
+//    rpc::Reactor reactor;
+//    rpc::Channel channel(reactor, {.host = "127.0.0.1", .port = 7400});
+//    rpc::Client client(channel);
+//    if (const auto response = client.outcome(request, 1s)) use(response->verdict);
 #pragma once
 
 #include <functional>
@@ -18,13 +18,13 @@
 
 namespace vow::rpc {
 
-// Either there is no answer, or the coordinator has answered with a problem.
+// A transport failure, or an error returned by the coordinator.
 struct CallError {
   std::variant<CallFailure, wire::Problem> why;
 
   [[nodiscard]] const CallFailure* failure() const { return std::get_if<CallFailure>(&why); }
   [[nodiscard]] const wire::Problem* problem() const { return std::get_if<wire::Problem>(&why); }
-  // For people.
+  // Returns a human-readable description.
   [[nodiscard]] std::string text() const;
 };
 
@@ -35,13 +35,13 @@ using Done = std::function<void(CallResult<T>)>;
 
 class Client {
  public:
-  // The caller outlives it.
+  // `caller` must outlive the client.
   explicit Client(Caller& caller) : caller_(caller) {}
 
-  // For poll(), the timeout should be longer than the time for which the poll itself waits.
-#define VOW_DECLARE(name, Request, Answer)                              \
-  CallResult<Answer> name(const Request& request, CallTimeout timeout); \
-  void name(const Request& request, CallTimeout timeout, Done<Answer> done);
+  // For poll(), `timeout` should exceed the wait time in the request.
+#define VOW_DECLARE(name, Request, Response)                              \
+  CallResult<Response> name(const Request& request, CallTimeout timeout); \
+  void name(const Request& request, CallTimeout timeout, Done<Response> done);
   VOW_CALLS(VOW_DECLARE)
 #undef VOW_DECLARE
 

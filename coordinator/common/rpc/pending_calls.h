@@ -1,7 +1,7 @@
-// Calls that wait for their answers, by seqid.
+// Calls awaiting a response, keyed by seqid.
 //
-// They are in a ring, which is indexed by the seqid's low bits. A call that waits long, such as a poll, keeps
-// its place: seqids that would fall on it are skipped. The ring doubles when it is half full.
+// A ring buffer indexed by the low bits of the seqid. A long call, such as a poll, keeps its slot, and seqids
+// that map to that slot are skipped. The ring doubles when it is half full.
 #pragma once
 
 #include <cstddef>
@@ -17,8 +17,8 @@ namespace vow::rpc {
 struct PendingCall {
   std::int32_t seqid = 0;
   std::uint64_t deadline_ms = 0;
-  std::uint64_t position = 0;  // of its frame, in the stream of all bytes for this connection
-  CallDone done;               // empty: the place is free
+  std::uint64_t position = 0;  // stream offset of the call's frame
+  CallDone done;               // empty if the slot is free
 };
 
 class PendingCalls {
@@ -35,14 +35,14 @@ class PendingCalls {
     advance();
     return seqid;
   }
-  // None if the call has already been answered or given up, or never existed.
+  // Removes and returns the call, or returns nullopt if it is not pending.
   [[nodiscard]] std::optional<PendingCall> take(std::int32_t seqid) {
     PendingCall& call = place(seqid);
     if (!call.done || call.seqid != seqid) return std::nullopt;
     --count_;
     return std::exchange(call, {});
   }
-  // Takes the calls for which `is_due` holds, in no particular order.
+  // Removes and returns the calls that satisfy `predicate`, in unspecified order.
   template <class IsDue>
   [[nodiscard]] std::vector<PendingCall> take_if(IsDue is_due) {
     std::vector<PendingCall> taken;
@@ -63,9 +63,9 @@ class PendingCalls {
   PendingCall& place(std::int32_t seqid) {
     return ring_[static_cast<std::uint32_t>(seqid) & (ring_.size() - 1)];
   }
-  // Wraps around from the largest seqid to 0. Seqids of calls that still wait by then are skipped.
+  // Wraps from the largest seqid to 0. add() skips seqids that are still in use.
   void advance() { next_ = next_ == INT32_MAX ? 0 : next_ + 1; }
-  // Calls that had different places in the small ring also have different places in the large one.
+  // Calls in distinct slots remain in distinct slots after doubling.
   void grow() {
     std::vector<PendingCall> old(2 * ring_.size());
     old.swap(ring_);

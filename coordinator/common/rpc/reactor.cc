@@ -61,8 +61,8 @@ void Reactor::forget(const Member& member) {
 evdns_base* Reactor::resolver() {
   if (resolver_ == nullptr) {
     resolver_ = evdns_base_new(base_.get(), EVDNS_BASE_DISABLE_WHEN_INACTIVE);
-    VOW_CHECK(resolver_ != nullptr, "no memory for a resolver of names");
-    // Without this file, it asks a name server on this machine. Calls report the names that are not found.
+    VOW_CHECK(resolver_ != nullptr, "cannot allocate a DNS resolver");
+    // If the file is missing, evdns queries localhost. Resolution failures are reported to the calls.
     evdns_base_resolv_conf_parse(resolver_, DNS_OPTIONS_ALL, "/etc/resolv.conf");
   }
   return resolver_;
@@ -72,7 +72,7 @@ void Reactor::run() {
   while (!stopping_) {
     base_.turn();
     take_posted();
-    // Work that arises here is done in the next round of this inner loop, before the thread waits again.
+    // Handlers may schedule more work, which runs before the thread waits again.
     while (!listed_.empty()) {
       turn_.swap(listed_);
       for (std::size_t i = 0; i < turn_.size(); ++i)

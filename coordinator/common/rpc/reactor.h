@@ -1,4 +1,4 @@
-// One thread that carries the I/O of any number of channels.
+// A thread that performs the I/O of any number of channels.
 #pragma once
 
 #include <cstdint>
@@ -17,28 +17,28 @@ namespace vow::rpc {
 
 class Reactor {
  public:
-  // At most 15 characters.
+  // `thread_name` has at most 15 characters.
   explicit Reactor(const std::string& thread_name = "vow-calls");
-  // To be destroyed after all its channels.
+  // All channels must be destroyed first.
   ~Reactor();
   Reactor(const Reactor&) = delete;
   Reactor& operator=(const Reactor&) = delete;
 
-  // Something that has work at the end of the thread's turn.
+  // An object with work to do at the end of a loop iteration.
   class Member {
    public:
     virtual ~Member() = default;
     virtual void end_of_turn() = 0;
   };
-  // From any thread: `member` has work. It is called once, on the reactor's thread, after the work at hand.
+  // Schedules one call to `handler` at the end of the iteration. Thread-safe.
   void list(Member& member);
-  // Runs `task` on the thread, and returns after that.
+  // Runs `task` on the reactor thread and waits for it.
   void run_and_wait(const std::function<void()>& task);
-  // On the thread: `member` ends, and is not called any more.
+  // Cancels the scheduled calls to `handler`. Must be called on the reactor thread.
   void forget(const Member& member);
 
   [[nodiscard]] bool is_here() const { return std::this_thread::get_id() == thread_.get_id(); }
-  // On the thread.
+  // These accessors must be called on the reactor thread.
   [[nodiscard]] const net::EventBase& base() const { return base_; }
   [[nodiscard]] std::span<std::uint8_t> read_buffer() { return read_buffer_; }
   [[nodiscard]] evdns_base* resolver();
@@ -48,13 +48,13 @@ class Reactor {
   void take_posted();
 
   net::EventBase base_;
-  evdns_base* resolver_ = nullptr;  // made when a name is first asked for
+  evdns_base* resolver_ = nullptr;  // created on first use
   std::vector<std::uint8_t> read_buffer_;
   std::vector<Member*> listed_;
   std::vector<Member*> turn_;
   bool stopping_ = false;
 
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::vector<Member*> posted_members_;
   std::vector<std::function<void()>> posted_tasks_;
 

@@ -1,4 +1,4 @@
-// The name of one branch of a transaction, and of one preparation of it.
+// Identifiers of transaction branches and their preparations.
 #pragma once
 
 #include <array>
@@ -13,8 +13,8 @@
 
 namespace vow::txn {
 
-// One to ten characters of [0-9a-z_-]. A repeated request gives its branch the same name again. It is short
-// because `vow.<xid>.<branch>.<nonce>` must fit the 64 bytes that databases allow for a prepared transaction.
+// One to ten characters of [0-9a-z_-]. A retried request uses the same name. The name is short because
+// `vow.<xid>.<branch>.<nonce>` must fit the 64 bytes that databases allow for a prepared transaction id.
 class BranchName {
  public:
   static constexpr std::size_t size_max = 10;
@@ -34,7 +34,7 @@ class BranchName {
   }
 
   [[nodiscard]] std::string_view view() const { return {text_.data(), size_}; }
-  // "-0_12": it stands for a step of a saga, and no branch may have it.
+  // Returns true for names such as "-0_12", which are reserved for saga steps.
   [[nodiscard]] bool is_saga_step() const {
     return view().starts_with('-') && view().find('_') != std::string_view::npos;
   }
@@ -46,17 +46,17 @@ class BranchName {
   std::uint8_t size_ = 0;
 };
 
-// A number that differs for each preparation of a branch, so that a late duplicate of a request has another
-// one. It has 40 bits and is never 0.
+// A nonzero 40-bit value that is unique to each preparation of a branch, so that a delayed duplicate request
+// is distinguishable.
 using Nonce = Number<struct NonceKind>;
 inline constexpr std::uint64_t nonce_max = (1ull << 40) - 1;
 
-// Stands for the name of a database or service. On one node, the number means the same name for as long as it
-// is in use.
+// An interned resource (database or service) name. The mapping is local to a node, and stable while the
+// number is in use.
 enum class ResourceNumber : std::uint32_t {};
 inline constexpr std::size_t resource_name_size_max = 64;
 
-// Exactly one preparation of one branch. A commit request names these, and a decision commits them.
+// One preparation of one branch. Commit requests and decisions list preparations.
 struct Preparation {
   BranchName branch;
   Nonce nonce;

@@ -13,7 +13,7 @@ std::string_view name(Verdict verdict) {
     case Verdict::forgotten:
       return "forgotten";
     case Verdict::taken:
-      return "taken";
+      return "accepted";
     case Verdict::pending:
       return "pending";
     case Verdict::open:
@@ -37,7 +37,7 @@ std::string_view name(Reason reason) {
     case Reason::none:
       return "none";
     case Reason::asked:
-      return "asked";
+      return "requested";
     case Reason::past_deadline:
       return "past_deadline";
     case Reason::vote_refused:

@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::string_view digits = "0123456789abcdefghijklmnopqrstuv";
 
-// What is no digit has all bits set, also those above its group.
+// Invalid characters map to all ones, which sets bits above the 40-bit group.
 constexpr std::array<std::uint64_t, 256> make_values() {
   std::array<std::uint64_t, 256> values{};
   values.fill(~0ull);
@@ -19,7 +19,7 @@ constexpr std::array<std::uint64_t, 256> make_values() {
 }
 constexpr auto value_of = make_values();
 
-// Calls `each` with all fields in their printed order: the field, the number of bits before it, and its width.
+// Calls `visit(field, bit offset, width)` for each field, in encoding order.
 template <class Each, class Xid_>
 void for_each_field(Xid_& xid, Each each) {
   each(xid.cell, 0, 32);
@@ -31,8 +31,8 @@ void for_each_field(Xid_& xid, Each each) {
   each(xid.sequence, 172, 28);
 }
 
-// The 200 bits of an xid, the highest first, in groups of eight characters. No field touches more than two
-// groups. The sixth group is for fields that begin in the fifth.
+// The 200 bits of an xid, most significant first, in groups of eight characters. A field spans at most two
+// groups. The sixth group is padding for fields that start in the fifth.
 using Groups = std::array<std::uint64_t, 6>;
 using TwoGroups = __uint128_t;
 constexpr unsigned group_bits = 40;
@@ -54,7 +54,7 @@ std::strong_ordering Xid::operator<=>(const Xid& other) const {
 std::string to_string(const Xid& xid) {
   Groups groups{};
   for_each_field(xid, [&](std::uint64_t value, unsigned at, unsigned bits) {
-    VOW_CHECK(value >> bits == 0, "{} does not fit {} bits of an xid", value, bits);
+    VOW_CHECK(value >> bits == 0, "{} does not fit in {} bits of an xid", value, bits);
     const TwoGroups two = TwoGroups{value} << (2 * group_bits - at % group_bits - bits);
     groups[at / group_bits] |= static_cast<std::uint64_t>(two >> group_bits);
     groups[at / group_bits + 1] |= static_cast<std::uint64_t>(two) & ((1ull << group_bits) - 1);

@@ -44,9 +44,9 @@ std::vector<Wrong> wrong_votes() {
       {"missing", "POST", votes, with(a_vote, R"("nonce":1,)", ""),
        "nonce: expected " + nonces + ", got nothing: the field is missing"},
       {"misspelt", "POST", votes, with(a_vote, "\"branch\":\"a\"", R"("branch":"a","sesion":1)"),
-       "there is no field \"sesion\"; did you mean \"session\"?"},
+       "unknown field \"sesion\"; did you mean \"session\"?"},
       {"strange", "POST", votes, with(a_vote, "\"branch\":\"a\"", R"("branch":"a","colour":1)"),
-       "there is no field \"colour\"; expected are xid, branch, nonce, resource, ballot, session, "
+       "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, ballot, session, "
        "enlistment"},
       {"null", "POST", votes, nonce("null"), "nonce: expected " + nonces + ", got null"},
       {"text", "POST", votes, nonce("\"7\""), "nonce: expected " + nonces + ", got \"7\""},
@@ -63,7 +63,7 @@ std::vector<Wrong> wrong_votes() {
       {"above_range", "POST", votes, nonce("1099511627776"),
        "nonce: expected " + nonces + ", got 1099511627776"},
       {"two_to_the_64", "POST", votes, nonce("18446744073709551617"),
-       "the body holds the number \"18446744073709551617\", which is larger than any that is expected here"},
+       "the number \"18446744073709551617\" in the body is out of range"},
       {"no_choice", "POST", votes, with(a_vote, "\"prepared\"", "\"yes\""),
        "ballot: expected one of prepared, read_only, refused, got \"yes\""},
       {"bad_branch", "POST", votes, with(a_vote, "\"a\"", "\"A B\""),
@@ -74,12 +74,12 @@ std::vector<Wrong> wrong_votes() {
        "resource: expected a name of 1 to 64 bytes without control characters, got \"" +
            std::string(60, 'x') + "…\""},
       {"twice", "POST", votes, with(a_vote, "\"branch\":\"a\"", R"("branch":"a","branch":"b")"),
-       "the body is not a valid JSON object: the field \"branch\" is there twice"},
+       "the body is not a valid JSON object: duplicate field \"branch\""},
       {"bad_xid", "POST", "/v1/transactions/nonsense/votes", a_vote,
        "xid: expected a transaction's xid, 40 characters of 0-9 and a-v as begin gives it, got "
        "\"nonsense\""},
       {"parameter", "POST", votes + "?colour=1", a_vote,
-       "there is no field \"colour\"; expected are xid, branch, nonce, resource, ballot, session, "
+       "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, ballot, session, "
        "enlistment"},
   };
 }
@@ -96,7 +96,7 @@ std::vector<Wrong> others() {
        "preparations[1].nonce: expected a whole number from 0 to 1099511627775, got -1"},
       {"unknown_within", "POST", transaction("/commit"),
        R"({"preparations":[{"branch":"a","nonce":1,"nonse":2}]})",
-       "preparations[0]: there is no field \"nonse\"; did you mean \"nonce\"?"},
+       "preparations[0]: unknown field \"nonse\"; did you mean \"nonce\"?"},
       {"no_list", "POST", transaction("/commit"), R"({"preparations":{}})",
        "preparations: expected a list of at most 10000 elements, got an object"},
       {"no_element", "POST", transaction("/commit"), R"({"preparations":[3]})",
@@ -114,10 +114,10 @@ std::vector<Wrong> others() {
       {"twice_in_query", "GET", "/v1/transactions?limit=1&limit=2", "",
        "\"limit\": expected it once, got it twice"},
       {"misspelt_parameter", "GET", "/v1/transactions?resorce=a", "",
-       "there is no field \"resorce\"; did you mean \"resource\"?"},
+       "unknown field \"resorce\"; did you mean \"resource\"?"},
       {"bad_truth", "GET", transaction("/outcome?involved=yes"), "",
        "involved: expected true or false, got \"yes\""},
-      {"body_of_get", "GET", "/v1/cluster", R"({"x":1})", "there is no field \"x\"; none is expected here"},
+      {"body_of_get", "GET", "/v1/cluster", R"({"x":1})", "unknown field \"x\"; none is expected here"},
       {"long_wait", "POST", "/v1/sessions/1/poll", R"({"wait_ms":3600001})",
        "wait_ms: expected a whole number from 0 to 3600000, got 3600001"},
       {"node_as_number", "POST", "/v1/cluster/members", with(member, "\"1\"", "1"),

@@ -1,4 +1,4 @@
-// First members that find one another over real sockets.
+// Tests of cluster bootstrap over real sockets.
 #include "coordinator/cluster/discovery/bootstrap.h"
 
 #include <thread>
@@ -15,7 +15,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-// A node that has no cell yet, and what came of its meeting.
+// A node without a cluster, and its discovery result.
 struct Newcomer {
   explicit Newcomer(NodeId id, std::uint16_t port = 0) : host({.id = id, .cell = CellId(), .port = port}) {}
   ~Newcomer() {
@@ -47,7 +47,7 @@ struct Newcomer {
   [[nodiscard]] bool wait() {
     return host.wait([&] { return result.has_value(); });
   }
-  // The cell it begins, once it does.
+  // Waits for discovery and returns the resulting cluster.
   [[nodiscard]] FormedCell cell() {
     if (!wait() || !result->ok() || !result->value()) return {};
     return result->value()->cell;
@@ -61,7 +61,7 @@ struct Newcomer {
 
 class CellDiscovery : public ::testing::Test {
  protected:
-  // Three nodes, whose list names all of them.
+  // Creates three nodes that are all in the initial list.
   void SetUp() override {
     for (std::size_t i = 0; i < 3; ++i) {
       nodes_.push_back(std::make_unique<Newcomer>(NodeId(i + 1)));
@@ -70,7 +70,7 @@ class CellDiscovery : public ::testing::Test {
     }
   }
   peers::PeerHost& host(std::size_t i) { return nodes_[i]->host; }
-  // As a node does once its cell is durable.
+  // Announces the cluster, as a node does after persisting it.
   void say_formed(std::size_t i) {
     host(i).service->set_discovery_answer(formed_answer(host(i).links->self(), nodes_[i]->cell()));
   }
@@ -80,7 +80,7 @@ class CellDiscovery : public ::testing::Test {
   std::map<NodeId, std::string> members_;
 };
 
-TEST_F(CellDiscovery, FoundOneCell) {
+TEST_F(CellDiscovery, BootstrapsOneCluster) {
   for (auto& node : nodes_) node->discovery(initial_);
   const FormedCell expected{identity_of({NodeId(1), NodeId(2), NodeId(3)}), members_};
   for (auto& node : nodes_) {
@@ -89,13 +89,13 @@ TEST_F(CellDiscovery, FoundOneCell) {
   }
 }
 
-TEST_F(CellDiscovery, WaitForTheLastAndSaySo) {
+TEST_F(CellDiscovery, LogsMissingMember) {
   nodes_[0]->discovery(initial_);
   nodes_[1]->discovery(initial_);
   const std::string missing = host(2).address();
   EXPECT_TRUE(host(0).wait([&] {
     return !host(0).lines.empty() &&
-           host(0).lines.back() == "founding a cell: waiting for " + missing + " to answer";
+           host(0).lines.back() == "bootstrapping cluster: waiting for " + missing + " to respond";
   }));
   EXPECT_FALSE(nodes_[1]->result.has_value());
   nodes_[2]->discovery(initial_);
@@ -104,7 +104,7 @@ TEST_F(CellDiscovery, WaitForTheLastAndSaySo) {
   EXPECT_EQ(nodes_[0]->cell(), nodes_[2]->cell());
 }
 
-TEST_F(CellDiscovery, EndWhenTheyAreStopped) {
+TEST_F(CellDiscovery, ReturnsWhenStopped) {
   nodes_[0]->discovery(initial_);
   nodes_[0]->stop = true;
   ASSERT_TRUE(nodes_[0]->wait());
@@ -112,11 +112,11 @@ TEST_F(CellDiscovery, EndWhenTheyAreStopped) {
   EXPECT_FALSE(nodes_[0]->result->value().has_value());
 }
 
-TEST_F(CellDiscovery, ALateMemberBeginsTheCellOfTheOthers) {
+TEST_F(CellDiscovery, LateMemberAdoptsExistingCluster) {
   for (auto& node : nodes_) node->discovery(initial_);
   for (auto& node : nodes_) ASSERT_TRUE(node->wait());
   say_formed(0);
-  // It crashed before its cell was durable.
+  // Simulate a crash before the cluster was persisted.
   const std::uint16_t port = host(2).port;
   const FormedCell cell = nodes_[0]->cell();
   nodes_[2].reset();
@@ -125,7 +125,7 @@ TEST_F(CellDiscovery, ALateMemberBeginsTheCellOfTheOthers) {
   EXPECT_EQ(nodes_[2]->cell(), cell);
 }
 
-TEST_F(CellDiscovery, AMemberThatLostItsDiskIsRefused) {
+TEST_F(CellDiscovery, RejectsMemberThatLostItsDisk) {
   for (auto& node : nodes_) node->discovery(initial_);
   for (auto& node : nodes_) ASSERT_TRUE(node->wait());
   say_formed(0);
@@ -135,10 +135,10 @@ TEST_F(CellDiscovery, AMemberThatLostItsDiskIsRefused) {
   nodes_[2]->discovery(initial_);
   ASSERT_TRUE(nodes_[2]->wait());
   ASSERT_FALSE(nodes_[2]->result->ok());
-  EXPECT_THAT(nodes_[2]->result->error(), HasSubstr("this node's disk is new"));
+  EXPECT_THAT(nodes_[2]->result->error(), HasSubstr("its data directory is new"));
 }
 
-TEST_F(CellDiscovery, ANodeIsAddedToACellThatCallsOnIt) {
+TEST_F(CellDiscovery, JoinsClusterThatContactsIt) {
   nodes_[0]->discovery({});
   const FormedCell cell = nodes_[0]->cell();
   EXPECT_EQ(cell.members.size(), 1U);
@@ -156,20 +156,20 @@ TEST_F(CellDiscovery, ANodeIsAddedToACellThatCallsOnIt) {
   ASSERT_TRUE(host(1).wait([&] { return host(1).service->invitation().has_value(); }));
   const std::size_t lines = host(1).count_lines();
   ASSERT_TRUE(host(1).wait([&] { return host(1).lines.size() > lines + 3; }))
-      << "called, but not yet a member";
+      << "contacted, but not yet a member";
   host(0).service->set_discovery_answer(formed_answer(NodeId(1), grown));
   EXPECT_EQ(nodes_[1]->cell(), grown);
   EXPECT_FALSE(nodes_[1]->result->value()->with_first_members) << "it learns the members from the log";
 }
 
-TEST(AskPeer, HasNoAnswerWhereNobodyListens) {
+TEST(QueryPeer, ReturnsNothingWithoutReadyPeer) {
   peers::PeerHost not_ready({.id = NodeId(1)});
-  EXPECT_FALSE(ask_peer(not_ready.address(), 1000)) << "it has said nothing yet";
+  EXPECT_FALSE(ask_peer(not_ready.address(), 1000)) << "no discovery response is set yet";
   EXPECT_FALSE(ask_peer("no-such-host.invalid:7401", 1000));
   EXPECT_FALSE(ask_peer("nonsense:port", 1000));
 }
 
-TEST(DiscoveryWire, SaysAllThatIsMeant) {
+TEST(DiscoveryWire, RoundTrips) {
   const DiscoveryAnswer open{.node = NodeId(~0ull),
                              .process = ~0ull,
                              .initial = {"a:7401", "b:7401"},
@@ -184,7 +184,7 @@ TEST(DiscoveryWire, SaysAllThatIsMeant) {
   EXPECT_EQ(from_wire(to_wire(formed)), formed);
 }
 
-TEST(DiscoveryWire, TakesNothingThatAVowWouldNotSay) {
+TEST(DiscoveryWire, RejectsInvalidResponses) {
   const DiscoveryAnswer good{
       .node = NodeId(1), .process = 1, .initial = {"a:7401"}, .seen = {{"a:7401", NodeId(1)}}, .formed = {}};
   ASSERT_TRUE(from_wire(to_wire(good)));
@@ -193,7 +193,7 @@ TEST(DiscoveryWire, TakesNothingThatAVowWouldNotSay) {
   EXPECT_FALSE(from_wire(to_wire(bad)));
   bad = good;
   bad.initial = {"A:7401"};
-  EXPECT_FALSE(from_wire(to_wire(bad))) << "not how a list is written";
+  EXPECT_FALSE(from_wire(to_wire(bad))) << "address is not canonical";
   bad = good;
   bad.seen = {{"a:7401", NodeId()}};
   EXPECT_FALSE(from_wire(to_wire(bad)));
@@ -202,7 +202,7 @@ TEST(DiscoveryWire, TakesNothingThatAVowWouldNotSay) {
   EXPECT_FALSE(from_wire(to_wire(bad))) << "too many members";
   bad = good;
   bad.formed = FormedCell{{0, 1}, {}};
-  EXPECT_FALSE(from_wire(to_wire(bad))) << "no cell has that number";
+  EXPECT_FALSE(from_wire(to_wire(bad))) << "cluster id 0 is invalid";
 }
 
 }  // namespace

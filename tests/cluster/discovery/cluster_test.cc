@@ -1,4 +1,4 @@
-// A whole cell over sockets: real nodes, disks, links and meetings, with the plainest replicated state.
+// Tests of a whole cluster over sockets, with real nodes, disks and discovery, and a trivial state machine.
 #include <algorithm>
 #include <atomic>
 #include <filesystem>
@@ -24,7 +24,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// One process. Its disk and its address outlive it.
+// A node process. Its disk and address outlive it.
 class Member {
  public:
   Member(NodeId id, std::uint16_t port, const std::string& directory)
@@ -39,7 +39,7 @@ class Member {
     runner_.stop();
   }
 
-  // A new disk's beginning: the members meet, or wait for a member that calls.
+  // Initializes a new disk by bootstrapping, or by joining if `initial` is empty.
   void begin(const peers::PeerList& initial) {
     const DiscoveryOptions options{.self = id_,
                                    .initial = initial,
@@ -81,14 +81,14 @@ class Member {
     });
     know(cell);
   }
-  // As after a change of the members.
+  // Applies a membership change.
   void know(const FormedCell& formed) {
     cell = formed;
     host_.links->set_peers(cell.members);
     host_.service->set_discovery_answer(formed_answer(id_, cell));
   }
 
-  // What `question` answers on the loop.
+  // Runs `query` on the loop and returns its result.
   template <class Answer>
   Answer ask(std::function<Answer(node::Node&)> question) {
     std::promise<Answer> answer;
@@ -143,7 +143,7 @@ class PeerCluster : public ::testing::Test {
     for (std::size_t i = 0; i < 3; ++i) member(i).run(cell_);
   }
 
-  // A new machine with an empty disk, and a process that does not take part yet.
+  // Adds a node with an empty disk that is not yet a member.
   void add_machine() {
     directories_.push_back(std::make_unique<vow::testing::TemporaryDirectory>());
     members_.push_back(std::make_unique<Member>(id(members_.size()), 0, directories_.back()->path()));
@@ -165,9 +165,9 @@ class PeerCluster : public ::testing::Test {
       }
       std::this_thread::yield();
     }
-    throw std::runtime_error("nobody leads");
+    throw std::runtime_error("no leader was elected");
   }
-  // Tries until a leader has done it. (One that loses leadership meanwhile may have done it too.)
+  // Retries until a leader executes the request. A deposed leader may have executed it too.
   void until_done(const std::function<void(node::Node&, node::CommandDone)>& request) {
     while (true) {
       auto result = std::make_shared<std::promise<node::CommandResult>>();
@@ -180,7 +180,7 @@ class PeerCluster : public ::testing::Test {
       if (done.outcome == node::Outcome::done || done.refusal == raft::Refusal::unchanged) return;
     }
   }
-  // A command each; a command that was tried twice may be there twice.
+  // Submits `count` commands. A retried command may be applied twice.
   void submit(std::size_t count) {
     for (std::size_t i = 0; i < count; ++i) {
       const std::string command = "command " + std::to_string(++submitted_);
@@ -188,10 +188,10 @@ class PeerCluster : public ::testing::Test {
           [&](node::Node& node, node::CommandDone done) { node.submit(Payload(command), std::move(done)); });
     }
   }
-  // All that was done is everywhere, in the same order.
+  // Checks that all members applied all commands in the same order.
   void expect_agreement() {
     std::vector<std::string> expected;
-    // A leader that was just deposed may not know that yet, nor the last commands.
+    // A recently deposed leader may still claim leadership and lack the last commands.
     ASSERT_TRUE(eventually([&] {
       std::vector<std::string> once = expected = member(leader()).journal();
       once.erase(std::unique(once.begin(), once.end()), once.end());
@@ -210,13 +210,13 @@ class PeerCluster : public ::testing::Test {
   std::size_t submitted_ = 0;
 };
 
-TEST_F(PeerCluster, FoundsACellElectsALeaderAndReplicates) {
+TEST_F(PeerCluster, BootstrapsElectsAndReplicates) {
   EXPECT_EQ(cell_.identity, identity_of({id(0), id(1), id(2)}));
   submit(100);
   expect_agreement();
 }
 
-TEST_F(PeerCluster, GoesOnWithoutItsLeaderAndTakesItBack) {
+TEST_F(PeerCluster, SurvivesLeaderRestart) {
   submit(5);
   const std::size_t first = leader();
   stop(first);
@@ -227,7 +227,7 @@ TEST_F(PeerCluster, GoesOnWithoutItsLeaderAndTakesItBack) {
   expect_agreement();
 }
 
-TEST_F(PeerCluster, KeepsEverythingWhenAllAreRestarted) {
+TEST_F(PeerCluster, SurvivesFullRestart) {
   submit(30);
   for (std::size_t i = 0; i < 3; ++i) stop(i);
   for (std::size_t i = 0; i < 3; ++i) restart(i);
@@ -235,7 +235,7 @@ TEST_F(PeerCluster, KeepsEverythingWhenAllAreRestarted) {
   expect_agreement();
 }
 
-TEST_F(PeerCluster, BringsUpAMemberThatMissedTooMuchByASnapshot) {
+TEST_F(PeerCluster, CatchesUpLaggingMemberWithSnapshot) {
   submit(5);
   const std::size_t away = (leader() + 1) % 3;
   const auto had = member(away).ask<Index>([](node::Node& node) { return node.raft().log().last().index; });
@@ -243,15 +243,15 @@ TEST_F(PeerCluster, BringsUpAMemberThatMissedTooMuchByASnapshot) {
   const auto kept = [this] {
     return member(leader()).ask<Index>([](node::Node& node) { return node.raft().log().base().index; });
   };
-  // The log is kept for it until it has been silent for a while.
+  // The leader retains the log until the member has been unresponsive for a while.
   for (int i = 0; i < 1'000 && kept() <= had; ++i) submit(20);
-  ASSERT_GT(kept(), had) << "nobody has the entries any more that it lacks";
+  ASSERT_GT(kept(), had) << "the missing entries must be compacted";
   restart(away);
   expect_agreement();
 }
 
-// The copy has the member's log and its vote. It stands for election all the time, as nobody answers it.
-TEST_F(PeerCluster, HearsNothingOfACopyOfAMembersDisk) {
+// The copy has the member's log and vote. It receives no responses, so it keeps starting elections.
+TEST_F(PeerCluster, IgnoresCopyOfMemberDisk) {
   submit(5);
   stop(2);
   const vow::testing::TemporaryDirectory copied;
@@ -274,7 +274,7 @@ TEST_F(PeerCluster, HearsNothingOfACopyOfAMembersDisk) {
   }
 }
 
-TEST_F(PeerCluster, TakesANodeInThatWaitsToBeAdded) {
+TEST_F(PeerCluster, AddsJoiningNode) {
   submit(100);
   add_machine();
   std::thread joining([this] { member(3).begin({}); });

@@ -1,5 +1,4 @@
-// What a node does with what the other initial members tell it. meet_schedules_test.cc says what follows when
-// nodes crash, are wiped, and hear late.
+// Tests of the discovery state machine. schedules_test.cc covers crashes, disk loss and delays.
 #include "coordinator/cluster/discovery/discovery.h"
 
 #include <gmock/gmock.h>
@@ -27,7 +26,7 @@ DiscoveryAnswer says_formed(NodeId node, const FormedCell& cell) {
   return {.node = node, .process = node.value(), .initial = {}, .seen = {}, .formed = cell};
 }
 
-// Node a, which has heard itself.
+// Returns node a after it has queried itself.
 Discovery node_a() {
   Discovery discovery(a, a.value(), abc);
   discovery.heard("a:7401", discovery.answer());
@@ -42,7 +41,7 @@ std::string waits_for(const Discovery& discovery) {
 std::string refusal(const Discovery& discovery) {
   const DiscoveryStep step = discovery.step();
   const auto* refuse = std::get_if<RefuseCell>(&step);
-  return refuse != nullptr ? refuse->why : "(no refusal)";
+  return refuse != nullptr ? refuse->why : "(no error)";
 }
 std::optional<BeginCell> begins(const Discovery& discovery) {
   const DiscoveryStep step = discovery.step();
@@ -50,23 +49,23 @@ std::optional<BeginCell> begins(const Discovery& discovery) {
   return begin != nullptr ? std::optional(*begin) : std::nullopt;
 }
 
-TEST(Discovery, WaitsUntilEveryListedMemberHasAnswered) {
+TEST(Discovery, WaitsForAllMembersToRespond) {
   Discovery discovery = node_a();
-  EXPECT_EQ(waits_for(discovery), "b:7401 and c:7401 to answer");
+  EXPECT_EQ(waits_for(discovery), "b:7401 and c:7401 to respond");
   discovery.heard("c:7401", says(c));
-  EXPECT_EQ(waits_for(discovery), "b:7401 to answer");
+  EXPECT_EQ(waits_for(discovery), "b:7401 to respond");
 }
 
-TEST(Discovery, WaitsUntilEveryMemberSeesWhatItSees) {
+TEST(Discovery, WaitsForIdenticalViews) {
   Discovery discovery = node_a();
   discovery.heard("b:7401", says(b, all_seen));
   discovery.heard("c:7401", says(c, {{"a:7401", a}, {"c:7401", c}}));
-  EXPECT_EQ(waits_for(discovery), "c:7401 to hear from all others");
+  EXPECT_EQ(waits_for(discovery), "c:7401 to reach all other members");
   discovery.heard("c:7401", says(c, {{"a:7401", a}, {"b:7401", NodeId(0xb0)}, {"c:7401", c}}));
-  EXPECT_EQ(waits_for(discovery), "c:7401 to hear from all others") << "it sees a node that is lost";
+  EXPECT_EQ(waits_for(discovery), "c:7401 to reach all other members") << "its view contains a lost node";
 }
 
-TEST(Discovery, FoundsTheCellOnceAllSeeTheSame) {
+TEST(Discovery, BootstrapsWhenViewsMatch) {
   Discovery discovery = node_a();
   discovery.heard("b:7401", says(b, all_seen));
   discovery.heard("c:7401", says(c, all_seen));
@@ -76,21 +75,21 @@ TEST(Discovery, FoundsTheCellOnceAllSeeTheSame) {
   EXPECT_TRUE(begin->with_first_members);
 }
 
-TEST(Discovery, TellsOthersWhatItSees) {
+TEST(Discovery, AdvertisesItsView) {
   Discovery discovery = node_a();
   discovery.heard("b:7401", says(b));
   const std::map<std::string, NodeId> seen = {{"a:7401", a}, {"b:7401", b}};
   EXPECT_EQ(discovery.answer(), says(a, seen));
 }
 
-TEST(Discovery, HasANewViewWhenAMemberComesBackWithoutItsDisk) {
+TEST(Discovery, ViewChangesWhenMemberLosesDisk) {
   Discovery discovery = node_a();
   discovery.heard("c:7401", says(c, all_seen));
   discovery.heard("b:7401", says(NodeId(0xb2), all_seen));
-  EXPECT_EQ(waits_for(discovery), "b:7401 and c:7401 to hear from all others");
+  EXPECT_EQ(waits_for(discovery), "b:7401 and c:7401 to reach all other members");
 }
 
-TEST(Discovery, TheIdentityFollowsFromTheMembersAndIsNeverZero) {
+TEST(Discovery, IdentityIsDeterministicAndNonzero) {
   EXPECT_EQ(identity_of({a, b, c}), identity_of({c, b, a}));
   EXPECT_NE(identity_of({a, b, c}).cell, identity_of({a, b}).cell);
   for (std::uint64_t id = 1; id < 10'000; ++id) {
@@ -101,7 +100,7 @@ TEST(Discovery, TheIdentityFollowsFromTheMembersAndIsNeverZero) {
   }
 }
 
-TEST(Discovery, AMemberAloneFoundsItsCellAtOnce) {
+TEST(Discovery, SingleNodeBootstrapsImmediately) {
   const auto alone = begins(Discovery(a, 1, {"a:7401"}));
   ASSERT_TRUE(alone);
   EXPECT_EQ(alone->cell, (FormedCell{identity_of({a}), {{a, "a:7401"}}}));
@@ -110,7 +109,7 @@ TEST(Discovery, AMemberAloneFoundsItsCellAtOnce) {
   EXPECT_EQ(without_list->cell, (FormedCell{identity_of({a}), {{a, ""}}}));
 }
 
-TEST(Discovery, BeginsAsItIsToldByAMemberThatHasTheCell) {
+TEST(Discovery, AdoptsExistingCluster) {
   Discovery discovery = node_a();
   discovery.heard("b:7401", says_formed(b, their_cell));
   const auto begin = begins(discovery);
@@ -119,7 +118,7 @@ TEST(Discovery, BeginsAsItIsToldByAMemberThatHasTheCell) {
   EXPECT_TRUE(begin->with_first_members);
 }
 
-TEST(Discovery, LearnsTheMembersWhenTheyAreNoLongerTheFirstOnes) {
+TEST(Discovery, DetectsChangedMembership) {
   Discovery discovery = node_a();
   FormedCell grown = their_cell;
   grown.members.emplace(NodeId(0xd1), "d:7401");
@@ -130,67 +129,67 @@ TEST(Discovery, LearnsTheMembersWhenTheyAreNoLongerTheFirstOnes) {
   EXPECT_FALSE(begin->with_first_members);
 }
 
-TEST(Discovery, RefusesACellThatWasFoundedWithoutIt) {
+TEST(Discovery, RejectsClusterWithoutThisNode) {
   Discovery discovery(NodeId(0xa2), 1, abc);
   discovery.heard("a:7401", discovery.answer());
   discovery.heard("b:7401", says_formed(b, their_cell));
   EXPECT_THAT(refusal(discovery),
-              AllOf(HasSubstr("b:7401 is a member of cell"), HasSubstr("founded without this node (id 162)"),
-                    HasSubstr("this node's disk is new"), HasSubstr("`vow cluster remove 161 --reason TEXT`"),
+              AllOf(HasSubstr("b:7401 belongs to cluster"), HasSubstr("does not include this node (id 162)"),
+                    HasSubstr("its data directory is new"), HasSubstr("`vow cluster remove 161 --reason TEXT`"),
                     HasSubstr("`vow cluster add 162 --peer a:7401 --client HOST:PORT")));
 }
 
-TEST(Discovery, RefusesMembersOfDifferentCells) {
+TEST(Discovery, RejectsMembersOfDifferentClusters) {
   Discovery discovery = node_a();
   discovery.heard("b:7401", says_formed(b, their_cell));
   discovery.heard("c:7401", says_formed(c, {identity_of({a, c}), {{a, "a:7401"}, {c, "c:7401"}}}));
   EXPECT_THAT(refusal(discovery),
-              AllOf(HasSubstr("b:7401"), HasSubstr("c:7401"), HasSubstr("not founded together")));
+              AllOf(HasSubstr("b:7401"), HasSubstr("c:7401"), HasSubstr("remove the members of the wrong cluster")));
 }
 
-TEST(Discovery, RefusesListsThatDifferAndNamesBoth) {
+TEST(Discovery, RejectsDifferentInitialLists) {
   Discovery discovery = node_a();
   discovery.heard("b:7401", says(b, {}, {"a:7401", "b:7401", "d:7401"}));
   EXPECT_THAT(refusal(discovery),
-              AllOf(HasSubstr("a:7401, b:7401, c:7401 here"), HasSubstr("a:7401, b:7401, d:7401 at b:7401")));
+              AllOf(HasSubstr("a:7401, b:7401, c:7401 on this node"), HasSubstr("a:7401, b:7401, d:7401 on b:7401")));
 }
 
-TEST(Discovery, RefusesToFoundWithANodeThatWaitsToBeAdded) {
+TEST(Discovery, RejectsJoiningNodeAsInitialMember) {
   Discovery discovery = node_a();
   discovery.heard("b:7401", says(b, {}, {}));
-  EXPECT_THAT(refusal(discovery), HasSubstr("b:7401 waits to be added to a cell (cluster.join = true)"));
+  EXPECT_THAT(refusal(discovery), HasSubstr("b:7401 is waiting to join a cluster (cluster.join = true)"));
 }
 
-TEST(Discovery, RefusesTwoNodesWithOneId) {
+TEST(Discovery, RejectsDuplicateNodeId) {
   Discovery discovery = node_a();
   discovery.heard("b:7401", says(b));
   DiscoveryAnswer copy = says(b);
   copy.process = 77;
   discovery.heard("c:7401", copy);
-  EXPECT_THAT(refusal(discovery), AllOf(HasSubstr("b:7401 and c:7401 are two nodes with one id"),
-                                        HasSubstr("copy of the other's")));
+  EXPECT_THAT(refusal(discovery), AllOf(HasSubstr("b:7401 and c:7401 have the same node id"),
+                                        HasSubstr("data directory was copied")));
 
   Discovery other(a, a.value(), abc);
   DiscoveryAnswer copy_of_me = says(a);
   copy_of_me.process = 77;
   other.heard("c:7401", copy_of_me);
-  EXPECT_THAT(refusal(other), HasSubstr("two nodes with one id"));
+  EXPECT_THAT(refusal(other), HasSubstr("have the same node id"));
 }
 
-TEST(Discovery, RefusesTwoNamesOfOneNode) {
+TEST(Discovery, RejectsTwoAddressesOfOneNode) {
   Discovery discovery = node_a();
   discovery.heard("b:7401", says(b));
   discovery.heard("c:7401", says(b));
-  EXPECT_THAT(refusal(discovery), HasSubstr("b:7401 and c:7401 lead to the same node"));
+  EXPECT_THAT(refusal(discovery), HasSubstr("b:7401 and c:7401 are the same node"));
 }
 
-TEST(Discovery, RefusesAListWithoutItself) {
+TEST(Discovery, RejectsListWithoutThisNode) {
   Discovery discovery(NodeId(0xd1), 1, abc);
   discovery.heard("a:7401", says(a));
   discovery.heard("b:7401", says(b));
-  EXPECT_EQ(waits_for(discovery), "c:7401 to answer");
+  EXPECT_EQ(waits_for(discovery), "c:7401 to respond");
   discovery.heard("c:7401", says(c));
-  EXPECT_THAT(refusal(discovery), HasSubstr("none of the addresses in cluster.initial"));
+  EXPECT_THAT(refusal(discovery), HasSubstr("no address in cluster.initial"));
 }
 
 }  // namespace

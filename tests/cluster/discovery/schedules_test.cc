@@ -1,5 +1,5 @@
-// Founding under crashes, lost disks and delays, by many random schedules. The oracle: no two disks ever hold
-// different cells; and once faults stop, every node has the cell, or was refused by one that has it.
+// Randomized tests of bootstrap under crashes, disk loss and delays. Safety: no two disks hold different
+// clusters. Liveness: once faults stop, every node has the cluster or was rejected by a node that has it.
 #include <algorithm>
 #include <optional>
 #include <vector>
@@ -18,15 +18,15 @@ struct Answered {
   DiscoveryAnswer answer;
 };
 
-// One machine: what survives a crash, and the process that runs there, if one does.
+// A machine's persistent state, and its process if one is running.
 struct Machine {
   NodeId id;
   std::optional<BeginCell> disk;
-  std::uint64_t process = 0;           // 0: down
-  std::optional<Discovery> discovery;  // the process runs and has no cell yet
+  std::uint64_t process = 0;           // 0 if down
+  std::optional<Discovery> discovery;  // set while the process runs without a cluster
   std::optional<BeginCell> being_written;
   bool refused = false;
-  std::vector<bool> asking;  // by address: a question is on its way
+  std::vector<bool> asking;  // per address: whether a query is in flight
 };
 
 struct Question {
@@ -58,27 +58,27 @@ class World {
       step(i);
     }
   }
-  // Who was refused has ended, and is started again now and then.
+  // A rejected node has exited and is restarted occasionally.
   void step_without_faults() {
     const std::size_t i = random_.below(machines_.size());
     if (machines_[i].refused && random_.chance(0.01)) crash(i);
     step(i);
   }
 
-  // Everyone has the cell, or was refused since there is one without it.
+  // Returns true if every node has the cluster or was correctly rejected.
   [[nodiscard]] bool settled() const {
     return std::all_of(machines_.begin(), machines_.end(), [this](const Machine& machine) {
       return machine.process != 0 && (machine.disk || (machine.refused && founded_without(machine)));
     });
   }
-  // No two disks hold different cells, and a cell's members are where it says.
+  // Checks that all disks hold the same cluster, and that each disk's node is a member.
   void check() const {
     const Machine* first = nullptr;
     for (const Machine& machine : machines_) {
       if (!machine.disk) continue;
       ASSERT_TRUE(machine.disk->cell.members.contains(machine.id));
       if (first == nullptr) first = &machine;
-      ASSERT_EQ(machine.disk->cell, first->disk->cell) << "two cells of one list";
+      ASSERT_EQ(machine.disk->cell, first->disk->cell) << "two clusters for one list";
       ASSERT_TRUE(machine.disk->with_first_members);
     }
   }
@@ -183,7 +183,7 @@ class World {
   }
 
   Random random_;
-  const std::uint64_t one_fault_in_;  // steps, for crashes and for lost disks
+  const std::uint64_t one_fault_in_;  // mean number of steps between crashes, and between disk losses
   std::vector<Machine> machines_;
   peers::PeerList addresses_;
   std::vector<Question> questions_;
@@ -192,7 +192,7 @@ class World {
   std::uint64_t processes_ = 0;
 };
 
-TEST(DiscoverySchedules, NoTwoCellsAndEveryoneHasOneOrIsRefused) {
+TEST(DiscoverySchedules, FormsAtMostOneClusterAndConverges) {
   std::size_t worlds_with_wipes = 0;
   std::size_t worlds_with_refused = 0;
   std::size_t worlds_founded_by_all = 0;
@@ -207,7 +207,7 @@ TEST(DiscoverySchedules, NoTwoCellsAndEveryoneHasOneOrIsRefused) {
       world.step_without_faults();
       ASSERT_NO_FATAL_FAILURE(world.check());
     }
-    ASSERT_TRUE(world.settled()) << "somebody waits for ever, or is refused without reason";
+    ASSERT_TRUE(world.settled()) << "a node is stuck or was wrongly rejected";
     ASSERT_GT(world.founded(), 0U);
     worlds_with_wipes += world.wipes > 0 ? 1 : 0;
     worlds_with_refused += world.refused() > 0 ? 1 : 0;

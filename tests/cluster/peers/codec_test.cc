@@ -1,4 +1,4 @@
-// Peers' messages as bytes: what is written is read, and nothing else is.
+// Tests of the frame encoding and its corruption detection.
 #include "coordinator/cluster/peers/codec.h"
 
 #include <gtest/gtest.h>
@@ -35,7 +35,7 @@ WhatIsRead read(std::string_view frame) {
   return result;
 }
 
-TEST(PeerCodec, ReadsEveryKindOfMessageAsItWasWritten) {
+TEST(PeerCodec, RoundTripsEveryMessageKind) {
   Random random(1);
   for (int round = 0; round < 500; ++round) {
     std::vector<PeerMessage> messages;
@@ -55,7 +55,7 @@ TEST(PeerCodec, ReadsEveryKindOfMessageAsItWasWritten) {
   }
 }
 
-TEST(PeerCodec, KnowsTheSizeOfAMessageBeforeItIsWritten) {
+TEST(PeerCodec, PredictsEncodedSize) {
   Random random(2);
   for (std::size_t kind = 0; kind < message_kinds; ++kind) {
     const PeerMessage message = random_message(random, kind, header.from, header.to);
@@ -63,7 +63,7 @@ TEST(PeerCodec, KnowsTheSizeOfAMessageBeforeItIsWritten) {
   }
 }
 
-// Of a damaged frame, at most the messages before the damage are taken, and they are what was sent.
+// Checks that a corrupt frame yields only an unmodified prefix of the sent messages.
 void expect_no_forgery(const std::string& damaged, const std::vector<PeerMessage>& sent,
                        bool whole_messages) {
   const WhatIsRead result = read(damaged);
@@ -72,7 +72,7 @@ void expect_no_forgery(const std::string& damaged, const std::vector<PeerMessage
   ASSERT_TRUE(!result.opened || result.damaged || whole_messages);
 }
 
-TEST(PeerCodec, TakesNoFlippedBitForAMessage) {
+TEST(PeerCodec, DetectsEveryBitFlip) {
   Random random(3);
   for (std::size_t kind = 0; kind < message_kinds; ++kind) {
     const std::vector<PeerMessage> sent = {random_message(random, 6, header.from, header.to),
@@ -86,7 +86,7 @@ TEST(PeerCodec, TakesNoFlippedBitForAMessage) {
   }
 }
 
-TEST(PeerCodec, TakesNoCutFrameForAWholeOne) {
+TEST(PeerCodec, DetectsTruncation) {
   Random random(4);
   for (std::size_t kind = 0; kind < message_kinds; ++kind) {
     const std::vector<PeerMessage> sent = {random_message(random, kind, header.from, header.to)};
@@ -95,11 +95,11 @@ TEST(PeerCodec, TakesNoCutFrameForAWholeOne) {
       const bool at_a_boundary = size == frame_of({}).size();
       ASSERT_NO_FATAL_FAILURE(expect_no_forgery(frame.substr(0, size), sent, at_a_boundary));
     }
-    EXPECT_TRUE(read(frame + "x").damaged) << "bytes that belong to nothing";
+    EXPECT_TRUE(read(frame + "x").damaged) << "trailing bytes";
   }
 }
 
-TEST(PeerCodec, SaysWhichProcessSendsAndWhetherItIsConfirmed) {
+TEST(PeerCodec, EncodesProcessIdAndConfirmedFlag) {
   const PeerMessage message = raft::Message{header.from, header.to, Term(3), raft::TimeoutNow{}};
   for (const bool confirmed : {false, true}) {
     FrameHeader said = header;
@@ -133,7 +133,7 @@ TEST(PeerCodec, BindsMessagesToTheirFrame) {
   EXPECT_TRUE(read(elsewhere.take() + frame.substr(header_size)).damaged);
 }
 
-// A frame with one message of this kind and body, all checksums right.
+// Builds a frame with one message and valid checksums.
 std::string frame_with(std::uint8_t kind, std::string_view body) {
   const std::string head = frame_of({});
   ByteWriter out;
@@ -145,8 +145,8 @@ std::string frame_with(std::uint8_t kind, std::string_view body) {
   return head + message + sum.take();
 }
 
-// What an older program finds behind the header that it knows is a message of a kind that it skips.
-TEST(PeerCodec, OlderProgramsSkipTheProcess) {
+// To an older version, the header extension is a message of an unknown kind.
+TEST(PeerCodec, EncodesProcessIdAsSkippableMessage) {
   FrameHeader said = header;
   said.process = 77;
   const std::string frame = FrameWriter(said).take();
@@ -154,7 +154,7 @@ TEST(PeerCodec, OlderProgramsSkipTheProcess) {
   EXPECT_EQ(frame, frame_with(process_kind, std::string_view(frame).substr(frame_of({}).size() + 5, 9)));
 }
 
-TEST(PeerCodec, SkipsKindsThatNewerProgramsKnow) {
+TEST(PeerCodec, SkipsUnknownKinds) {
   const std::string frame = frame_with(200, "whatever");
   auto reader = FrameReader::open(frame);
   ASSERT_TRUE(reader.ok());
@@ -163,14 +163,14 @@ TEST(PeerCodec, SkipsKindsThatNewerProgramsKnow) {
   EXPECT_EQ(reader->skipped(), 1U);
 }
 
-TEST(PeerCodec, ReservesNothingForEntriesThatCannotBeThere) {
+TEST(PeerCodec, RejectsImpossibleEntryCount) {
   ByteWriter body;
   for (int i = 0; i < 4; ++i) body.u64(1);  // term, previous position, commit
   body.u32(0xffffffff);
   EXPECT_TRUE(read(frame_with(5, body.view())).damaged);
 }
 
-TEST(PeerCodec, RefusesFieldsThatMakeNoSense) {
+TEST(PeerCodec, RejectsInvalidFields) {
   ByteWriter granted;
   granted.u64(1);
   granted.u8(2);
@@ -180,17 +180,17 @@ TEST(PeerCodec, RefusesFieldsThatMakeNoSense) {
   longer.u8(1);
   EXPECT_FALSE(read(frame_with(4, longer.view())).damaged);
   longer.u8(0);
-  EXPECT_TRUE(read(frame_with(4, longer.view())).damaged) << "a byte that belongs to no field";
+  EXPECT_TRUE(read(frame_with(4, longer.view())).damaged) << "trailing byte";
   ByteWriter entries;
   for (int i = 0; i < 4; ++i) entries.u64(1);
   entries.u32(1);
   entries.u64(1);
   entries.u8(9);
   entries.bytes("payload");
-  EXPECT_TRUE(read(frame_with(5, entries.view())).damaged) << "an entry of no kind";
+  EXPECT_TRUE(read(frame_with(5, entries.view())).damaged) << "invalid entry kind";
 }
 
-TEST(PeerCodec, RefusesFramesOfAnotherVersion) {
+TEST(PeerCodec, RejectsUnknownFrameVersion) {
   std::string frame = frame_of({});
   frame[0] = 2;
   const std::size_t covered = frame.size() - 8;
@@ -198,7 +198,7 @@ TEST(PeerCodec, RefusesFramesOfAnotherVersion) {
   sum.u64(checksum(std::string_view(frame).substr(0, covered)));
   const auto reader = FrameReader::open(frame.replace(covered, 8, sum.view()));
   ASSERT_FALSE(reader.ok());
-  EXPECT_EQ(reader.error(), "a frame of version 2; this vow knows 1");
+  EXPECT_EQ(reader.error(), "unsupported frame version 2, expected 1");
 }
 
 }  // namespace

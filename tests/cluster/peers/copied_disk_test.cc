@@ -1,5 +1,5 @@
-// Two processes with one id, on real sockets: the member keeps its place, and nothing that the other one
-// sends is delivered.
+// Tests of two processes with one id, over real sockets. The original remains the member, and no message of
+// the copy is delivered.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -24,7 +24,7 @@ PeerLinkOptions fast() {
   return options;
 }
 
-// Node a, and a member b of which there may be a second process.
+// Node a, and a member b that may have a second process.
 class CopiedDisk : public ::testing::Test {
  protected:
   CopiedDisk() { host_a.listen(); }
@@ -33,13 +33,13 @@ class CopiedDisk : public ::testing::Test {
     auto host = std::make_unique<PeerHost>(
         PeerHost::Options{.id = b, .port = port, .link = fast(), .process = process});
     host->listen();
-    // As the replicated state has it, of which each process has a copy.
+    // The replicated membership, which all processes share.
     if (known_b.empty()) known_b = host->address();
     host->links->set_peers({{a, host_a.address()}, {b, known_b}});
     host_a.links->set_peers({{a, host_a.address()}, {b, known_b}});
     return host;
   }
-  // Says so until it arrives.
+  // Resends a heartbeat until node a receives it.
   [[nodiscard]] bool is_heard(PeerHost& host, std::uint64_t number) {
     return host_a.wait([&] {
       host.links->send(heartbeat(b, a, number));
@@ -51,7 +51,7 @@ class CopiedDisk : public ::testing::Test {
   std::string known_b;
 };
 
-TEST_F(CopiedDisk, IsRefusedWhileTheMemberRuns) {
+TEST_F(CopiedDisk, IsRejectedWhileOriginalRuns) {
   const auto member = start_b(original);
   ASSERT_TRUE(is_heard(*member, 1));
   const auto second = start_b(copy);
@@ -60,7 +60,7 @@ TEST_F(CopiedDisk, IsRefusedWhileTheMemberRuns) {
     return second->links->replaced_by().has_value();
   }));
   EXPECT_EQ(second->links->replaced_by(), member->address());
-  EXPECT_TRUE(host_a.wait_for_lines("node 2 runs twice: at " + member->address() + ", and now also at '" +
+  EXPECT_TRUE(host_a.wait_for_lines("node 2 is running twice, at " + member->address() + " and at '" +
                                     second->address() + "'"));
   EXPECT_TRUE(member->wait([&] {
     return std::any_of(member->lines.begin(), member->lines.end(), [](const std::string& line) {
@@ -76,7 +76,7 @@ TEST_F(CopiedDisk, IsRefusedWhileTheMemberRuns) {
   EXPECT_EQ(host_a.links->what_peers_say().at(b).peer, member->address());
 }
 
-TEST_F(CopiedDisk, IsNotRecognizedInARestart) {
+TEST_F(CopiedDisk, RestartIsNotMistakenForCopy) {
   auto member = start_b(original);
   ASSERT_TRUE(is_heard(*member, 1));
   const std::uint16_t port = member->port;
@@ -85,7 +85,7 @@ TEST_F(CopiedDisk, IsNotRecognizedInARestart) {
   EXPECT_TRUE(is_heard(*member, 2));
 }
 
-TEST_F(CopiedDisk, IsNotRecognizedInANodeThatMoved) {
+TEST_F(CopiedDisk, MoveIsNotMistakenForCopy) {
   auto member = start_b(original);
   ASSERT_TRUE(is_heard(*member, 1));
   member.reset();
@@ -96,7 +96,7 @@ TEST_F(CopiedDisk, IsNotRecognizedInANodeThatMoved) {
   EXPECT_TRUE(member->links->old_address_is_left());
 }
 
-TEST_F(CopiedDisk, OfANodeThatIsAloneIsToldByTheNodeItself) {
+TEST_F(CopiedDisk, SingleNodeDetectsItsOwnCopy) {
   PeerHost alone({.id = b, .link = fast(), .process = original});
   alone.listen();
   PeerHost second({.id = b, .link = fast(), .process = copy});
@@ -107,7 +107,7 @@ TEST_F(CopiedDisk, OfANodeThatIsAloneIsToldByTheNodeItself) {
   EXPECT_EQ(second.links->replaced_by(), alone.address());
 }
 
-TEST_F(CopiedDisk, IsNotRecognizedInANodeThatHasTwoNames) {
+TEST_F(CopiedDisk, HostAliasIsNotMistakenForCopy) {
   PeerHost alone({.id = b, .link = fast(), .process = original});
   alone.listen();
   alone.links->set_peers({{b, "localhost:" + std::to_string(alone.port)}});

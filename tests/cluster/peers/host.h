@@ -1,4 +1,4 @@
-// One node's side of the peer port on the loopback, for tests: links, service and server.
+// A node's peer links, service and server on loopback, for tests.
 #pragma once
 
 #include <chrono>
@@ -20,10 +20,10 @@ namespace vow::peers {
 
 inline constexpr std::chrono::seconds patience{60};
 
-// Something that other threads bring about.
+// A monitor for waiting on state that other threads change.
 class Awaited {
  public:
-  // Changes are made under this lock.
+  // Runs `change` under the lock and wakes the waiters.
   template <class Change>
   void change(Change change) {
     {
@@ -32,8 +32,8 @@ class Awaited {
     }
     changed_.notify_all();
   }
-  // True once `condition` holds; false if it did not for too long. It is asked after every change, and now
-  // and then, for what happens elsewhere.
+  // Waits until `condition` holds, and returns false on timeout. Also polls, to notice changes made without
+  // the lock.
   [[nodiscard]] bool wait(const std::function<bool()>& condition) {
     const auto end = std::chrono::steady_clock::now() + patience;
     std::unique_lock lock(mutex_);
@@ -54,10 +54,10 @@ class PeerHost {
   struct Options {
     NodeId id;
     CellId cell = CellId(7);
-    std::uint16_t port = 0;  // 0: any that is free, and stays so when this host is gone
+    std::uint16_t port = 0;  // 0 selects a free port, which stays reserved after destruction
     PeerLinkOptions link = {};
     bool tells_address = true;
-    std::uint64_t process = 0;  // 0: as an older program, which does not say
+    std::uint64_t process = 0;  // 0 emulates a version without process ids
   };
 
   explicit PeerHost(const Options& options)
@@ -85,7 +85,7 @@ class PeerHost {
   PeerHost(const PeerHost&) = delete;
   PeerHost& operator=(const PeerHost&) = delete;
 
-  // Gathers what comes in, or hands it to `take`.
+  // Starts delivery, collecting messages in `received` or passing them to `deliver`.
   void listen() {
     listen([this](std::vector<node::PeerMessage> messages) {
       awaited.change([&] {
@@ -102,7 +102,7 @@ class PeerHost {
   [[nodiscard]] bool wait_connected(NodeId peer) {
     return wait([&] { return figures(peer).connected; });
   }
-  // Until so many lines of the log have this in them.
+  // Waits until exactly `expected` log lines contain `text`.
   [[nodiscard]] bool wait_for_lines(const std::string& text, std::size_t wanted = 1) {
     return wait([&] {
       std::size_t count = 0;
@@ -117,7 +117,7 @@ class PeerHost {
     return count;
   }
 
-  Awaited awaited;  // guards these two
+  Awaited awaited;  // guards the next two members
   std::vector<node::PeerMessage> received;
   std::vector<std::string> lines;
 
@@ -141,7 +141,7 @@ class PeerHost {
 inline raft::Message heartbeat(NodeId from, NodeId to, std::uint64_t nth) {
   return {from, to, Term(1), raft::Heartbeat{Index(), nth}};
 }
-// Which one it is; 0: it is none.
+// Returns the heartbeat's round, or 0 if the message is not a heartbeat.
 inline std::uint64_t heartbeat_number(const node::PeerMessage& message) {
   const auto* raft_message = std::get_if<raft::Message>(&message);
   const auto* body = raft_message != nullptr ? std::get_if<raft::Heartbeat>(&raft_message->body) : nullptr;

@@ -1,6 +1,6 @@
-// A member's disk is copied, and its processes are started, killed, paused and cut off in many orders, in
-// virtual time. Of all processes with one id, never two may vote; and one that is alone must be listened to
-// in the end.
+// Randomized tests in virtual time: a member's disk is copied, and its processes are started, killed, paused
+// and partitioned. Safety: at most one process with the id can vote. Liveness: a sole remaining process is
+// eventually accepted.
 #include <algorithm>
 #include <set>
 #include <string>
@@ -19,7 +19,7 @@ using Decision = PeerIdentity::Decision;
 
 constexpr std::uint64_t step_ms = 100;
 
-// One that has the member's id.
+// A process with the member's id.
 struct Process {
   std::uint64_t number = 0;
   std::size_t host = 0;
@@ -27,11 +27,11 @@ struct Process {
   bool confirmed = false;
 };
 
-// One of the others, who decide each for itself whom they take for the member.
+// Another voter, which decides independently which process to accept.
 struct Voter {
   PeerIdentity member{PeerIdentityOptions()};
   bool side = false;
-  // Where the member is on record; the how manieth record that is.
+  // The member's replicated address, and the version of that record.
   std::size_t host = 0;
   std::uint64_t record = 0;
 };
@@ -55,17 +55,17 @@ class World {
       case 4:
         if (Process* process = at(host)) process->paused = !process->paused;
         return;
-      case 5:  // its host is gone: nobody refuses connections any more
+      case 5:  // the host disappears, so connections time out instead of being refused
         vanished_[host] = !vanished_[host];
         return kill(host);
       case 6:
-        // Two sides: each host and each voter is on one of them.
+        // Partition the hosts and voters into two sides.
         for (bool& side : host_sides_) side = random_.chance(0.5);
         for (Voter& voter : voters_) voter.side = random_.chance(0.5);
         return;
       case 7:
         return heal();
-      case 8: {  // a voter is restarted, and knows what is on its record
+      case 8: {  // restart a voter, which retains only the replicated address
         Voter& voter = voters_[random_.below(voters_.size())];
         voter.member = PeerIdentity({});
         return voter.member.look_at(address_of(voter.host));
@@ -81,7 +81,7 @@ class World {
   void pass(std::uint64_t ms) {
     for (const std::uint64_t end = now_ + ms; now_ < end;) step();
   }
-  // Only one process is left, and it runs.
+  // Heals the network and leaves exactly one running process.
   void leave_one() {
     heal();
     while (processes_.size() > 1) processes_.erase(processes_.begin());
@@ -106,13 +106,13 @@ class World {
   void kill(std::size_t host) {
     std::erase_if(processes_, [&](const Process& process) { return process.host == host; });
   }
-  // With the data directory of the last one or with a copy: who can tell?
+  // Starts a process. A restart and a copied disk are indistinguishable.
   void start(std::size_t host) {
     if (at(host) != nullptr) return;
     vanished_[host] = false;
     processes_.push_back({.number = random_.next(), .host = host});
   }
-  // What comes of asking at the address.
+  // Probes the peer's address and reports the result to `identity`.
   void ask(PeerIdentity& identity, bool side) {
     const auto host = static_cast<std::size_t>(identity.address().back() - '0');
     const Process* process = at(host);
@@ -128,7 +128,7 @@ class World {
     for (Voter& voter : voters_) {
       if (random_.chance(0.5)) ask(voter.member, voter.side);
     }
-    // Whose votes are counted. A voter that lacks the last record is elected by nobody, as its log is behind.
+    // Collect the processes whose votes count. A voter without the latest record cannot win an election.
     std::set<std::uint64_t> heard;
     std::set<std::uint64_t> refused;
     for (Process& process : processes_) {
@@ -147,13 +147,13 @@ class World {
       }
       process.confirmed = greeted_by == voters_.size();
     }
-    ASSERT_LE(heard.size(), 1U) << "two vote";
+    ASSERT_LE(heard.size(), 1U) << "two processes can vote";
     refusals_ += refused.size();
     std::erase_if(processes_, [&](const Process& process) { return refused.contains(process.number); });
     for (const bool side : {false, true}) lead(side);
   }
 
-  // A side with a quorum without the member has a leader, who puts on record where the member has been found.
+  // A side that has a quorum without the member elects a leader, which replicates the member's new address.
   void lead(bool side) {
     const auto is_here = [&](const Voter& voter) { return voter.side == side; };
     const auto count = static_cast<std::size_t>(std::count_if(voters_.begin(), voters_.end(), is_here));
@@ -181,15 +181,15 @@ class World {
   std::uint64_t now_ = 1'000'000;
   std::vector<Voter> voters_;
   std::vector<Process> processes_;
-  std::size_t taken_by_ = 0;   // the last process that called
-  std::uint64_t records_ = 0;  // so many changes of the member's address
+  std::size_t taken_by_ = 0;   // voters that accepted the last process
+  std::uint64_t records_ = 0;  // number of replicated address changes
   bool vanished_[hosts] = {};
   bool host_sides_[hosts] = {};
   std::uint64_t moves_ = 0;
   std::uint64_t refusals_ = 0;
 };
 
-TEST(PeerIdentitySchedules, NeverTwoVoteAndWhoIsAloneIsTaken) {
+TEST(PeerIdentitySchedules, AcceptsAtMostOneProcessAndConverges) {
   std::uint64_t moves = 0;
   std::uint64_t refusals = 0;
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
@@ -201,7 +201,7 @@ TEST(PeerIdentitySchedules, NeverTwoVoteAndWhoIsAloneIsTaken) {
       ASSERT_FALSE(HasFatalFailure()) << "seed " << seed;
     }
     world.leave_one();
-    world.pass(10'000);  // it may be refused for a moment in which there were two, and is started again
+    world.pass(10'000);  // a process rejected while there were two is restarted
     world.leave_one();
     world.pass(PeerIdentityOptions().paused_ms + 30'000);
     ASSERT_TRUE(world.all_take_the_one()) << "seed " << seed;

@@ -1,4 +1,4 @@
-// Which process a peer is, in virtual time: restarts, moves, pauses and copied disks, seen by one member.
+// Tests of PeerIdentity in virtual time: restarts, moves, pauses and copied disks.
 #include "coordinator/cluster/peers/identity.h"
 
 #include <gtest/gtest.h>
@@ -29,9 +29,9 @@ class PeerIdentityTest : public ::testing::Test {
   }
 
   Decision heard(const Claimant& claimant) { return peer.heard(claimant, now); }
-  // At the address where the peer is looked for now, to a question that is asked now.
+  // Makes the claimant respond to a new probe of the current address.
   void answers(const Claimant& claimant) { peer.answered(peer.address(), claimant.process, ++now); }
-  // Nobody answers for so long. The claimant calls all the time, and is not listened to.
+  // Lets probes fail for `ms`, while the claimant keeps sending frames that must not be accepted.
   void silent_for(std::uint64_t ms, Silence silence, const Claimant& claimant) {
     for (const std::uint64_t end = now + ms; now < end; now += 100) {
       peer.unanswered(home, silence, now);
@@ -43,16 +43,16 @@ class PeerIdentityTest : public ::testing::Test {
   PeerIdentity peer{options};
 };
 
-TEST_F(PeerIdentityTest, ARestartIsTakenOnceItAnswersAtTheAddress) {
+TEST_F(PeerIdentityTest, AcceptsRestartAfterItResponds) {
   EXPECT_EQ(heard(restarted), Decision::wait);
   answers(restarted);
   EXPECT_EQ(heard(restarted), Decision::take);
-  EXPECT_EQ(heard(original), Decision::wait) << "what was still on its way";
+  EXPECT_EQ(heard(original), Decision::wait) << "a delayed frame";
 }
 
-TEST_F(PeerIdentityTest, ACopyIsRefusedOnceTheOriginalHasAnsweredAfterItsCall) {
-  EXPECT_EQ(heard(copy), Decision::wait) << "the original may have ended since it answered last";
-  peer.answered(home, original.process, now);  // asked before the call or after it: nobody knows
+TEST_F(PeerIdentityTest, RejectsCopyAfterOriginalResponds) {
+  EXPECT_EQ(heard(copy), Decision::wait) << "the original may have exited since its last response";
+  peer.answered(home, original.process, now);  // same millisecond, so the order is unknown
   EXPECT_EQ(heard(copy), Decision::wait);
   answers(original);
   EXPECT_EQ(heard(copy), Decision::refuse);
@@ -61,14 +61,14 @@ TEST_F(PeerIdentityTest, ACopyIsRefusedOnceTheOriginalHasAnsweredAfterItsCall) {
   EXPECT_EQ(peer.address(), home);
 }
 
-TEST_F(PeerIdentityTest, ACopyThatNamesTheOriginalsAddressIsRefusedToo) {
+TEST_F(PeerIdentityTest, RejectsCopyThatAdvertisesOriginalAddress) {
   const Claimant with_its_settings{.process = 2000, .address = home};
   EXPECT_EQ(heard(with_its_settings), Decision::wait);
   answers(original);
   EXPECT_EQ(heard(with_its_settings), Decision::refuse);
 }
 
-TEST_F(PeerIdentityTest, AMoveIsTakenOnceNobodyAnswersAtTheOldAddressAndAllVotersAgree) {
+TEST_F(PeerIdentityTest, AcceptsConfirmedMoveFromAbandonedAddress) {
   for (const Silence silence : {Silence::refused, Silence::unreachable}) {
     peer.look_at(home);
     answers(original);
@@ -79,14 +79,14 @@ TEST_F(PeerIdentityTest, AMoveIsTakenOnceNobodyAnswersAtTheOldAddressAndAllVoter
     answers(copy);
     EXPECT_EQ(heard(copy), Decision::greet);
     EXPECT_EQ(heard(confirmed(copy)), Decision::take);
-    // The old one was only cut off, or paused, and is back.
+    // The original was only partitioned or paused, and returns.
     EXPECT_EQ(heard(original), Decision::wait);
     answers(copy);
     EXPECT_EQ(heard(original), Decision::refuse);
   }
 }
 
-TEST_F(PeerIdentityTest, AMoveNeedsNoConfirmationOnceItIsOnRecord) {
+TEST_F(PeerIdentityTest, AcceptsReplicatedMoveWithoutConfirmation) {
   silent_for(options.deserted_ms + 100, Silence::refused, copy);
   answers(copy);
   EXPECT_EQ(heard(copy), Decision::greet);
@@ -94,19 +94,19 @@ TEST_F(PeerIdentityTest, AMoveNeedsNoConfirmationOnceItIsOnRecord) {
   EXPECT_EQ(heard(copy), Decision::take);
 }
 
-TEST_F(PeerIdentityTest, AMoveThatIsNotConfirmedGivesWayToOneWhoCallsFromTheKnownAddress) {
+TEST_F(PeerIdentityTest, PrefersKnownAddressToUnconfirmedMove) {
   silent_for(options.deserted_ms + 100, Silence::refused, copy);
   answers(copy);
   EXPECT_EQ(heard({.process = 3000, .address = "e:7401"}), Decision::wait);
   answers(copy);
   EXPECT_EQ(heard({.process = 3000, .address = "e:7401"}), Decision::wait)
-      << "others may have chosen that one";
+      << "other members may have chosen that process";
   EXPECT_EQ(peer.address(), elsewhere);
   EXPECT_EQ(heard(restarted), Decision::wait);
   EXPECT_EQ(peer.address(), home);
 }
 
-TEST_F(PeerIdentityTest, APausedProcessKeepsItsPlaceForMinutes) {
+TEST_F(PeerIdentityTest, PausedProcessRemainsMemberForMinutes) {
   silent_for(options.paused_ms - 1'000, Silence::paused, copy);
   EXPECT_EQ(peer.address(), home);
   answers(original);
@@ -114,12 +114,12 @@ TEST_F(PeerIdentityTest, APausedProcessKeepsItsPlaceForMinutes) {
   EXPECT_EQ(heard(copy), Decision::refuse);
 }
 
-TEST_F(PeerIdentityTest, APausedProcessDoesNotKeepItForEver) {
+TEST_F(PeerIdentityTest, PausedProcessIsEventuallyReplaced) {
   silent_for(options.paused_ms + 100, Silence::paused, copy);
   EXPECT_EQ(peer.address(), elsewhere);
 }
 
-TEST_F(PeerIdentityTest, ARestartThatTakesAWhileIsNotOvertakenByACopy) {
+TEST_F(PeerIdentityTest, SlowRestartWinsOverCopy) {
   silent_for(options.deserted_ms - 1'000, Silence::refused, copy);
   EXPECT_EQ(heard(restarted), Decision::wait);
   answers(restarted);
@@ -127,16 +127,16 @@ TEST_F(PeerIdentityTest, ARestartThatTakesAWhileIsNotOvertakenByACopy) {
   EXPECT_EQ(heard(copy), Decision::refuse);
 }
 
-TEST_F(PeerIdentityTest, KeepsItsProcessWhenTheCellLearnsTheAddressThatItNamed) {
+TEST_F(PeerIdentityTest, KeepsProcessWhenAdvertisedAddressIsReplicated) {
   const Claimant renamed{.process = original.process, .address = "c.example:7401"};
   EXPECT_EQ(heard(renamed), Decision::take);
   peer.look_at(renamed.address);
   EXPECT_EQ(heard(renamed), Decision::take);
   peer.look_at(elsewhere);
-  EXPECT_EQ(heard(renamed), Decision::wait) << "the cell has another one";
+  EXPECT_EQ(heard(renamed), Decision::wait) << "the cluster lists a different address";
 }
 
-TEST_F(PeerIdentityTest, IgnoresWhatComesOfAnAddressWhereItIsNotLookedForAnyMore) {
+TEST_F(PeerIdentityTest, IgnoresResultsForPreviousAddress) {
   peer.look_at(elsewhere);
   peer.answered(home, original.process, ++now);
   EXPECT_FALSE(peer.process());
@@ -144,14 +144,14 @@ TEST_F(PeerIdentityTest, IgnoresWhatComesOfAnAddressWhereItIsNotLookedForAnyMore
   EXPECT_FALSE(peer.is_closed(now + options.closed_ms));
 }
 
-TEST_F(PeerIdentityTest, AnOlderProgramThatDoesNotSayItsProcessIsListenedTo) {
+TEST_F(PeerIdentityTest, AcceptsVersionWithoutProcessId) {
   const Claimant older{.process = 0, .address = home};
   PeerIdentity its(options);
   its.look_at(home);
   EXPECT_EQ(its.heard(older, now), Decision::take);
   its.answered(home, 0, now);
   EXPECT_EQ(its.heard(older, now), Decision::take);
-  // It is started again with this program.
+  // The peer is upgraded and restarted.
   EXPECT_EQ(its.heard(restarted, now), Decision::wait);
   its.answered(home, restarted.process, now + 1);
   EXPECT_EQ(its.heard(restarted, now), Decision::take);

@@ -1,4 +1,4 @@
-// Links between nodes on real sockets: who is answered, who is not, and what happens when peers come and go.
+// Tests of peer links over real sockets.
 #include "coordinator/cluster/peers/links.h"
 
 #include <future>
@@ -19,7 +19,7 @@ const NodeId a(1);
 const NodeId b(2);
 const NodeId c(3);
 
-// Fast enough for tests that wait for something to fail.
+// Returns short backoffs, for tests that wait for a failure.
 PeerLinkOptions impatient() {
   PeerLinkOptions options;
   options.backoff_ms_min = 5;
@@ -36,7 +36,7 @@ PeerLinkOptions impatient_with_silence() {
 
 void connect(PeerHost& from, PeerHost& to) { from.links->set_peers({{to.links->self(), to.address()}}); }
 
-TEST(PeerLinks, DeliverWhatIsSentInOrder) {
+TEST(PeerLinks, DeliversMessagesInOrder) {
   PeerHost host_a({.id = a});
   PeerHost host_b({.id = b});
   host_b.listen();
@@ -50,7 +50,7 @@ TEST(PeerLinks, DeliverWhatIsSentInOrder) {
   EXPECT_LT(host_a.figures(b).frames_sent, 1000U) << "messages share frames";
 }
 
-TEST(PeerLinks, FindPeersByName) {
+TEST(PeerLinks, ResolvesHostNames) {
   PeerHost host_a({.id = a});
   PeerHost host_b({.id = b});
   host_b.listen();
@@ -58,7 +58,7 @@ TEST(PeerLinks, FindPeersByName) {
   EXPECT_TRUE(host_a.wait_connected(b));
 }
 
-TEST(PeerLinks, SendNothingToThoseWhoAreNoPeers) {
+TEST(PeerLinks, DropsMessagesToUnknownNodes) {
   PeerHost host_a({.id = a});
   PeerHost host_b({.id = b});
   host_b.listen();
@@ -72,7 +72,7 @@ TEST(PeerLinks, SendNothingToThoseWhoAreNoPeers) {
   EXPECT_TRUE(host_a.links->figures().empty());
 }
 
-TEST(PeerLinks, ComeBackWhenThePeerDoes) {
+TEST(PeerLinks, ReconnectsAfterPeerRestart) {
   PeerHost host_a({.id = a});
   host_a.listen();
   auto host_b = std::make_unique<PeerHost>(PeerHost::Options{.id = b});
@@ -93,12 +93,12 @@ TEST(PeerLinks, ComeBackWhenThePeerDoes) {
   EXPECT_EQ(host_a.figures(b).connects, 2U);
 }
 
-TEST(PeerLinks, TryAtOnceWhenThePeerIsHeardFrom) {
+TEST(PeerLinks, IncomingFrameEndsBackoff) {
   PeerLinkOptions patient;
   patient.backoff_ms_min = patient.backoff_ms_max = 600'000;
   PeerHost host_a({.id = a, .link = patient});
   host_a.listen();
-  const std::uint16_t port = testing::free_port();  // where nobody listens yet
+  const std::uint16_t port = testing::free_port();  // nothing listens there yet
   host_a.links->set_peers({{b, "127.0.0.1:" + std::to_string(port)}});
   ASSERT_TRUE(host_a.wait([&] { return !host_a.figures(b).last_problem.empty(); }));
   EXPECT_THAT(host_a.figures(b).last_problem, HasSubstr("refused"));
@@ -106,11 +106,11 @@ TEST(PeerLinks, TryAtOnceWhenThePeerIsHeardFrom) {
   PeerHost host_b({.id = b, .port = port});
   host_b.listen();
   connect(host_b, host_a);
-  EXPECT_TRUE(host_a.wait_connected(b)) << "ten minutes are not over yet";
+  EXPECT_TRUE(host_a.wait_connected(b)) << "the ten-minute backoff must be skipped";
 }
 
-TEST(PeerLinks, KeepTheNewestSmallMessagesForAPeerThatIsAway) {
-  const std::uint16_t port = testing::free_port();  // where nobody listens yet
+TEST(PeerLinks, KeepsNewestSmallMessagesWhileOffline) {
+  const std::uint16_t port = testing::free_port();  // nothing listens there yet
   PeerHost host_a({.id = a, .link = impatient()});
   host_a.links->set_peers({{b, "127.0.0.1:" + std::to_string(port)}});
   for (std::uint64_t i = 1; i <= 1000; ++i) host_a.links->send(heartbeat(a, b, i));
@@ -122,19 +122,19 @@ TEST(PeerLinks, KeepTheNewestSmallMessagesForAPeerThatIsAway) {
   EXPECT_EQ(heartbeat_number(host_b.received.back()), 1000U);
 }
 
-TEST(PeerLinks, WaitForAPeerThatIsStarting) {
+TEST(PeerLinks, WaitsForStartingPeer) {
   PeerHost host_a({.id = a, .link = impatient()});
   PeerHost host_b({.id = b});
   connect(host_a, host_b);
   host_a.links->send(heartbeat(a, b, 1));
   ASSERT_TRUE(host_a.wait([&] { return host_a.figures(b).frames_sent >= 3; }));
-  EXPECT_EQ(host_a.figures(b).last_problem, "it is starting, or has no cell yet");
+  EXPECT_EQ(host_a.figures(b).last_problem, "the peer is starting or has no cluster yet");
   EXPECT_FALSE(host_a.figures(b).connected);
   host_b.listen();
   ASSERT_TRUE(host_b.wait([&] { return host_b.received.size() == 1; })) << "nothing was lost meanwhile";
 }
 
-TEST(PeerLinks, FollowAPeerToItsNewAddress) {
+TEST(PeerLinks, FollowsAddressChange) {
   PeerHost host_a({.id = a});
   PeerHost before({.id = b});
   before.listen();
@@ -149,51 +149,51 @@ TEST(PeerLinks, FollowAPeerToItsNewAddress) {
   EXPECT_EQ(host_a.figures(b).address, after.address());
 }
 
-TEST(PeerLinks, AreRefusedByAMemberOfAnotherCell) {
+TEST(PeerLinks, RejectsWrongCluster) {
   PeerHost host_a({.id = a, .cell = CellId(7), .link = impatient()});
   PeerHost host_b({.id = b, .cell = CellId(8)});
   host_b.listen();
   connect(host_a, host_b);
   host_a.links->send(heartbeat(a, b, 1));
   ASSERT_TRUE(host_b.wait([&] { return host_b.service->figures().refused >= 5; }));
-  EXPECT_THAT(host_a.figures(b).last_problem, HasSubstr("it is a member of another cell"));
+  EXPECT_THAT(host_a.figures(b).last_problem, HasSubstr("the peer belongs to another cluster"));
   EXPECT_FALSE(host_a.figures(b).connected);
   EXPECT_TRUE(host_b.received.empty());
-  EXPECT_TRUE(host_b.wait_for_lines("is a member of cell 7, this node of cell 8")) << "one line, not five";
+  EXPECT_TRUE(host_b.wait_for_lines("belongs to cluster 7, but this node to cluster 8")) << "one line, not five";
 }
 
-TEST(PeerLinks, AreRefusedByAnotherNodeThanTheyMean) {
+TEST(PeerLinks, RejectsWrongReceiver) {
   PeerHost host_a({.id = a, .link = impatient()});
   PeerHost host_c({.id = NodeId(0xc)});
   host_c.listen();
   host_a.links->set_peers({{b, host_c.address()}});
   host_a.links->send(heartbeat(a, b, 1));
   ASSERT_TRUE(host_c.wait([&] { return host_c.service->figures().refused >= 5; }));
-  EXPECT_THAT(host_a.figures(b).last_problem, HasSubstr("that address leads to node 12"));
+  EXPECT_THAT(host_a.figures(b).last_problem, HasSubstr("that address belongs to node 12"));
   EXPECT_TRUE(host_c.received.empty());
-  EXPECT_TRUE(host_c.wait_for_lines("has sent this node (12) a message for node 2"));
+  EXPECT_TRUE(host_c.wait_for_lines("sent this node (12) a message for node 2"));
 }
 
-TEST(PeerLinks, AreRefusedFromACopyOfTheOwnDisk) {
+TEST(PeerLinks, RejectsSenderWithOwnId) {
   PeerHost original({.id = a});
   original.listen();
   FrameWriter frame({CellId(7), a, a, "c:7401"});
   const wire::peer::Delivered answer = original.service->deliver(frame.take());
   EXPECT_EQ(answer.verdict, wire::peer::Verdict::wrong_receiver);
-  EXPECT_TRUE(original.wait_for_lines("has this node's id (1): its disk is a copy"));
+  EXPECT_TRUE(original.wait_for_lines("has this node's id (1) because a data directory was copied"));
 }
 
-TEST(PeerLinks, NoticeAPeerThatAcceptsAndNeverAnswers) {
+TEST(PeerLinks, TimesOutDuringHandshake) {
   RawListener silent;
   PeerHost host_a({.id = a, .link = impatient_with_silence()});
   host_a.links->set_peers({{b, "127.0.0.1:" + std::to_string(silent.port())}});
   ASSERT_TRUE(host_a.wait([&] { return !host_a.figures(b).last_problem.empty(); }));
-  EXPECT_EQ(host_a.figures(b).last_problem, "it accepts connections but has answered nothing for 100 ms");
+  EXPECT_EQ(host_a.figures(b).last_problem, "connected, but received no response for 100 ms");
   EXPECT_FALSE(host_a.figures(b).connected);
   EXPECT_EQ(host_a.figures(b).connects, 0U);
 }
 
-TEST(PeerLinks, NoticeAPeerThatFallsSilent) {
+TEST(PeerLinks, TimesOutWhenPeerStopsResponding) {
   PeerHost host_a({.id = a, .link = impatient_with_silence()});
   PeerHost host_b({.id = b});
   std::promise<void> go_on;
@@ -204,20 +204,20 @@ TEST(PeerLinks, NoticeAPeerThatFallsSilent) {
   connect(host_a, host_b);
   ASSERT_TRUE(host_a.wait_connected(b));
   host_a.links->send(heartbeat(a, b, 1));
-  EXPECT_TRUE(host_a.wait_for_lines("it has answered nothing for"));
+  EXPECT_TRUE(host_a.wait_for_lines(": no response for"));
   EXPECT_EQ(host_a.figures(b).messages_lost, 1U);
   go_on.set_value();
 }
 
-TEST(PeerLinks, NoticeThatSomethingElseListensThere) {
+TEST(PeerLinks, DetectsForeignProtocol) {
   RawListener web("HTTP/1.1 400 Bad Request\r\n\r\n");
   PeerHost host_a({.id = a, .link = impatient()});
   host_a.links->set_peers({{b, "127.0.0.1:" + std::to_string(web.port())}});
   ASSERT_TRUE(host_a.wait([&] { return !host_a.figures(b).last_problem.empty(); }));
-  EXPECT_THAT(host_a.figures(b).last_problem, HasSubstr("no vow listens there"));
+  EXPECT_THAT(host_a.figures(b).last_problem, HasSubstr("not a Vow node"));
 }
 
-TEST(PeerLinks, ANodeThatWaitsToBeAddedLearnsCellAndAddressFromWhoCalls) {
+TEST(PeerLinks, JoiningNodeLearnsClusterAndAddressFromSender) {
   PeerHost host_a({.id = a, .cell = CellId(9)});
   host_a.listen();
   PeerHost joining({.id = b, .cell = CellId()});
@@ -231,7 +231,7 @@ TEST(PeerLinks, ANodeThatWaitsToBeAddedLearnsCellAndAddressFromWhoCalls) {
   EXPECT_TRUE(host_a.wait([&] { return host_a.received.size() == 1; }));
 }
 
-TEST(PeerLinks, CountWhatThePeerHadNoRoomFor) {
+TEST(PeerLinks, CountsMessagesDroppedByPeer) {
   PeerHost host_a({.id = a});
   PeerHost host_b({.id = b});
   host_b.listen([](const std::vector<node::PeerMessage>&) { return false; });
@@ -242,7 +242,7 @@ TEST(PeerLinks, CountWhatThePeerHadNoRoomFor) {
   EXPECT_TRUE(host_a.figures(b).connected) << "it is busy, not gone";
 }
 
-TEST(PeerLinks, TakeOfADamagedFrameWhatCameBeforeTheDamage) {
+TEST(PeerLinks, DeliversPrefixOfCorruptFrame) {
   PeerHost host_b({.id = b});
   host_b.listen();
   FrameWriter writer({CellId(7), a, b, ""});
@@ -257,7 +257,7 @@ TEST(PeerLinks, TakeOfADamagedFrameWhatCameBeforeTheDamage) {
   EXPECT_EQ(heartbeat_number(host_b.received[0]), 1U);
 }
 
-TEST(PeerLinks, TakeNothingBeforeTheNodeIsThereButKeepTheInvitation) {
+TEST(PeerLinks, RecordsInvitationBeforeDeliveryStarts) {
   PeerHost host_a({.id = a});
   PeerHost host_b({.id = b});
   EXPECT_FALSE(host_b.service->invitation());
@@ -266,9 +266,9 @@ TEST(PeerLinks, TakeNothingBeforeTheNodeIsThereButKeepTheInvitation) {
   EXPECT_EQ(*host_b.service->invitation(), (FrameHeader{CellId(7), a, b, host_a.address()}));
 }
 
-// 40 pieces wait, so small that the kernel would take them all. While the peer is held up only a few leave,
-// as long as the loop goes round; a heartbeat that comes then is the next to leave.
-TEST(PeerLinks, SnapshotsDoNotKeepHeartbeatsWaiting) {
+// Queues 40 chunks, small enough to fit in the kernel's buffer. While the peer is blocked, only the in-flight
+// limit is sent however long the loop runs, and a later heartbeat overtakes the rest.
+TEST(PeerLinks, SnapshotChunksDoNotDelayHeartbeats) {
   PeerHost host_a({.id = a});
   PeerHost host_b({.id = b});
   std::promise<void> go_on;

@@ -1,5 +1,5 @@
-// Links under load: a million small messages between three nodes, while a snapshot of 64 MB travels and one
-// of them is killed and started again.
+// Load tests: a million small messages among three nodes during a 64 MB snapshot transfer, and repeated
+// restarts of a node.
 #include <map>
 #include <thread>
 
@@ -20,7 +20,7 @@ std::uint64_t ms_since(Clock::time_point begin) {
       std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - begin).count());
 }
 
-// A node that counts the heartbeats that come, and sends them no faster than they arrive.
+// A node that counts received heartbeats and assembles a snapshot.
 class LoadedHost {
  public:
   LoadedHost(NodeId id, std::uint16_t port) : host({.id = id, .port = port}) {
@@ -32,7 +32,7 @@ class LoadedHost {
     });
   }
 
-  // Until stop() the receiver of pieces gives for each one an acknowledgement, as a node does.
+  // Handles a message, acknowledging each snapshot chunk as a real node does.
   void take(const node::PeerMessage& message) {
     const NodeId from = node::sender(message);
     if (const auto* chunk = std::get_if<node::SnapshotChunk>(&message)) {
@@ -50,7 +50,7 @@ class LoadedHost {
   }
 
   PeerHost host;
-  // Guarded by host.awaited.
+  // Guarded by host.monitor.
   std::map<NodeId, std::uint64_t> last_heard;
   std::uint64_t heard = 0;
   std::uint64_t out_of_order = 0;
@@ -80,7 +80,7 @@ class PeerLoad : public ::testing::Test {
   }
   PeerHost& host(std::size_t i) { return hosts_[i]->host; }
 
-  // `count` heartbeats from one to another, as many at a time as its queue holds.
+  // Sends `count` heartbeats, with a window small enough for the queue.
   void send(std::size_t from, std::size_t to, std::uint64_t count) {
     constexpr std::uint64_t ahead_max = 8'000;
     for (std::uint64_t sent = 0; sent < count;) {
@@ -93,7 +93,7 @@ class PeerLoad : public ::testing::Test {
         host(from).links->send(heartbeat(id(from), id(to), sent + 1));
     }
   }
-  // All of `bytes` in pieces, each after the one before is acknowledged.
+  // Sends `bytes` in chunks, waiting for each acknowledgement.
   void send_snapshot(std::size_t from, std::size_t to, const std::string& bytes) {
     for (std::size_t offset = 0; offset < bytes.size(); offset += limits::snapshot_chunk_bytes) {
       host(from).links->send(
@@ -111,7 +111,7 @@ class PeerLoad : public ::testing::Test {
   std::array<std::unique_ptr<LoadedHost>, nodes> hosts_;
 };
 
-TEST_F(PeerLoad, AMillionMessagesAndASnapshotArriveWholeAndInOrder) {
+TEST_F(PeerLoad, DeliversMillionMessagesAndSnapshotInOrder) {
   constexpr std::uint64_t each_way = 1'000'000 / (nodes * (nodes - 1)) + 1;
   Random random(1);
   std::string snapshot;
@@ -146,7 +146,7 @@ TEST_F(PeerLoad, AMillionMessagesAndASnapshotArriveWholeAndInOrder) {
   }
 }
 
-TEST_F(PeerLoad, AKilledNodeIsSpokenToAgainAndNobodyElseNotices) {
+TEST_F(PeerLoad, RestartedNodeDoesNotAffectOtherLinks) {
   const std::uint16_t port = host(2).port;
   constexpr std::uint64_t count = 50'000;
   std::thread unaffected([this] { send(0, 1, count); });

@@ -1,4 +1,4 @@
-// Random messages of every kind, and whether two are the same.
+// Generators and equality for random peer messages.
 #pragma once
 
 #include <string>
@@ -16,7 +16,7 @@ inline std::string random_bytes(Random& random, std::size_t size) {
   return bytes;
 }
 
-// Numbers of every size, the extremes among them.
+// Returns a number of random magnitude, often an extreme value.
 inline std::uint64_t random_number(Random& random) {
   if (random.chance(0.1)) return random.chance(0.5) ? 0 : ~0ull;
   return random.next() >> random.below(64);
@@ -42,7 +42,7 @@ inline raft::Append random_append(Random& random) {
   return append;
 }
 
-// `kind` from 0 to message_kinds - 1.
+// `kind` is in [0, message_kinds).
 inline node::PeerMessage random_message(Random& random, std::size_t kind, NodeId from, NodeId to) {
   const Term term(random_number(random));
   const auto raft_message = [&](auto body) { return raft::Message{from, to, term, std::move(body)}; };

@@ -1,4 +1,4 @@
-// What waits for a peer, in which order it leaves, and what is dropped.
+// Tests of the send queue's priorities and limits.
 #include "coordinator/cluster/peers/queue.h"
 
 #include <gmock/gmock.h>
@@ -29,7 +29,7 @@ PeerMessage chunk(std::uint64_t nth, std::size_t bytes = 10) {
   return node::SnapshotChunk{from, to, Term(1), {}, nth, Payload(std::string(bytes, 'x'))};
 }
 
-// "heartbeat 1", "append 2", "chunk 3"
+// Returns a label such as "heartbeat 1", "append 2" or "chunk 3".
 std::string name(const PeerMessage& message) {
   if (const auto* piece = std::get_if<node::SnapshotChunk>(&message))
     return "chunk " + std::to_string(piece->offset);
@@ -50,7 +50,7 @@ PeerQueue online(const PeerQueueLimits& limits = {}) {
   return queue;
 }
 
-TEST(PeerQueue, SmallMessagesLeaveBeforeEntriesAndThoseBeforePiecesOfSnapshots) {
+TEST(PeerQueue, OrdersSmallMessagesThenAppendsThenChunks) {
   PeerQueue queue = online();
   queue.push(chunk(1));
   queue.push(append(1));
@@ -62,7 +62,7 @@ TEST(PeerQueue, SmallMessagesLeaveBeforeEntriesAndThoseBeforePiecesOfSnapshots) 
   EXPECT_EQ(queue.bytes(), 0U);
 }
 
-TEST(PeerQueue, AFrameHoldsWhatFitsButSomeOfEveryLane) {
+TEST(PeerQueue, BatchTakesFromEveryLane) {
   PeerQueue queue = online();
   for (std::uint64_t i = 1; i <= 3; ++i) {
     queue.push(heartbeat(i));
@@ -75,7 +75,7 @@ TEST(PeerQueue, AFrameHoldsWhatFitsButSomeOfEveryLane) {
   EXPECT_THAT(take(queue), ElementsAre("chunk 3"));
 }
 
-TEST(PeerQueue, NoPieceOfASnapshotLeavesWhileEnoughAreOnTheirWay) {
+TEST(PeerQueue, HoldsBackChunksAtInFlightLimit) {
   PeerQueue queue = online();
   queue.push(chunk(1));
   queue.push(heartbeat(1));
@@ -83,7 +83,7 @@ TEST(PeerQueue, NoPieceOfASnapshotLeavesWhileEnoughAreOnTheirWay) {
   EXPECT_THAT(take(queue, 1000, true), ElementsAre("chunk 1"));
 }
 
-TEST(PeerQueue, TellsWhatItGaveOut) {
+TEST(PeerQueue, ReportsBatchSize) {
   PeerQueue queue = online();
   queue.push(append(1, 500));
   queue.push(chunk(1, 700));
@@ -94,7 +94,7 @@ TEST(PeerQueue, TellsWhatItGaveOut) {
   EXPECT_EQ(batch.chunks, 1U);
 }
 
-TEST(PeerQueue, WhenFullWhatWaitsIsDroppedForWhatComes) {
+TEST(PeerQueue, DropsQueuedMessagesWhenFull) {
   PeerQueue queue = online({.messages_max = 4, .bytes_max = 1u << 20, .offline_messages_max = 2});
   queue.push(heartbeat(1));
   queue.push(append(1));
@@ -115,14 +115,14 @@ TEST(PeerQueue, IsBoundedInBytes) {
   EXPECT_EQ(take(queue).back(), "append 100");
 }
 
-TEST(PeerQueue, DropsSmallMessagesTooIfThereAreOnlyThose) {
+TEST(PeerQueue, DropsSmallMessagesAsLastResort) {
   PeerQueue queue = online({.messages_max = 3, .bytes_max = 1u << 20, .offline_messages_max = 2});
   for (std::uint64_t i = 1; i <= 4; ++i) queue.push(heartbeat(i));
   EXPECT_THAT(take(queue), ElementsAre("heartbeat 4"));
   EXPECT_EQ(queue.dropped(), 3U);
 }
 
-TEST(PeerQueue, WithoutAConnectionKeepsOnlyTheNewestSmallMessages) {
+TEST(PeerQueue, KeepsNewestSmallMessagesWhileOffline) {
   PeerQueue queue({.messages_max = 100, .bytes_max = 1u << 20, .offline_messages_max = 2});
   queue.push(append(1));
   queue.push(chunk(1));
@@ -131,7 +131,7 @@ TEST(PeerQueue, WithoutAConnectionKeepsOnlyTheNewestSmallMessages) {
   EXPECT_THAT(take(queue), ElementsAre("heartbeat 4", "heartbeat 5"));
 }
 
-TEST(PeerQueue, LosingTheConnectionDropsWhatWouldBeSentAgain) {
+TEST(PeerQueue, DropsAppendsAndChunksOnDisconnect) {
   PeerQueue queue = online({.messages_max = 100, .bytes_max = 1u << 20, .offline_messages_max = 2});
   for (std::uint64_t i = 1; i <= 3; ++i) {
     queue.push(heartbeat(i));
@@ -143,7 +143,7 @@ TEST(PeerQueue, LosingTheConnectionDropsWhatWouldBeSentAgain) {
   EXPECT_THAT(take(queue), ElementsAre("heartbeat 2", "heartbeat 3"));
 }
 
-TEST(PeerQueue, DropsWhatNoPeerWouldAccept) {
+TEST(PeerQueue, DropsOversizedMessage) {
   PeerQueue queue = online({.messages_max = 100, .bytes_max = 1u << 30, .offline_messages_max = 2});
   queue.push(append(1, peer_message_bytes_max));
   EXPECT_EQ(queue.dropped(), 1U);

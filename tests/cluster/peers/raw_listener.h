@@ -1,4 +1,4 @@
-// A socket on the loopback that accepts connections and says at most one thing to each.
+// A loopback listener that sends each connection an optional fixed greeting and nothing else.
 #pragma once
 
 #include <atomic>

@@ -7,7 +7,7 @@
 namespace vow {
 namespace {
 
-TEST(Backoff, DoublesUpToTheCapAndIsDrawnFromTheUpperHalf) {
+TEST(Backoff, DoublesUpToCapWithJitter) {
   const BackoffOptions options{.first_ms = 50, .cap_ms = 30'000};
   Random random(1);
   std::uint64_t longest_ms = 50;
@@ -21,7 +21,7 @@ TEST(Backoff, DoublesUpToTheCapAndIsDrawnFromTheUpperHalf) {
     }
     EXPECT_GE(least, longest_ms / 2) << failures;
     EXPECT_LE(most, longest_ms) << failures;
-    EXPECT_GT(most, least) << "what failed together must not come back together";
+    EXPECT_GT(most, least) << "delays must be jittered";
     longest_ms = std::min<std::uint64_t>(longest_ms * 2, 30'000);
   }
 }

@@ -7,7 +7,7 @@
 namespace vow {
 namespace {
 
-TEST(Bytes, ReadBackWhatWasWritten) {
+TEST(Bytes, RoundTrips) {
   ByteWriter w;
   w.u8(0xfe);
   w.u32(0xdeadbeef);
@@ -24,21 +24,21 @@ TEST(Bytes, ReadBackWhatWasWritten) {
   EXPECT_TRUE(r.at_end());
 }
 
-TEST(Bytes, NumbersAreLittleEndianOnDisk) {
+TEST(Bytes, IntegersAreLittleEndian) {
   ByteWriter w;
   w.u32(0x01020304);
   EXPECT_EQ(w.view(), std::string("\x04\x03\x02\x01"));
 }
 
-TEST(Bytes, ReadingPastTheEndIsNoticedAndStaysNoticed) {
+TEST(Bytes, ReadPastEndIsSticky) {
   ByteReader r(std::string_view("\x01\x02", 2));
   EXPECT_EQ(r.u32(), 0U);
   EXPECT_FALSE(r.ok());
-  EXPECT_EQ(r.u8(), 0) << "once past the end, nothing more is handed out";
+  EXPECT_EQ(r.u8(), 0) << "reads after a failure return zero";
   EXPECT_FALSE(r.at_end());
 }
 
-TEST(Bytes, ALengthBeyondTheInputIsNotFollowed) {
+TEST(Bytes, RejectsLengthBeyondInput) {
   ByteWriter w;
   w.u32(0xffffffff);
   ByteReader r(w.view());
@@ -46,8 +46,8 @@ TEST(Bytes, ALengthBeyondTheInputIsNotFollowed) {
   EXPECT_FALSE(r.ok());
 }
 
-TEST(Checksum, IsTheSameOnEveryMachine) {
-  // Part of the formats on disk: another value here means that old stores cannot be read.
+TEST(Checksum, IsStable) {
+  // The checksum is part of the disk formats: changing it makes existing stores unreadable.
   EXPECT_EQ(checksum("vow"), 0x4fc648de82b686c4ULL);
   EXPECT_NE(checksum("vow", 1), checksum("vow", 2)) << "the seed chains";
 }

@@ -8,11 +8,11 @@
 namespace vow {
 namespace {
 
-TEST(Check, AFailedCheckStopsTheProcessAndSaysWhatItKnows) {
+TEST(Check, AbortsWithMessage) {
   EXPECT_DEATH(VOW_CHECK(1 + 1 == 3, "the sum was {}", 1 + 1), "check failed: 1 \\+ 1 == 3: the sum was 2");
 }
 
-TEST(Check, AFailedCheckThrowsWhereThatWasAskedFor) {
+TEST(Check, ThrowsWhenConfigured) {
   EXPECT_EXIT(
       {
         make_checks_throw();
@@ -25,13 +25,13 @@ TEST(Check, AFailedCheckThrowsWhereThatWasAskedFor) {
       testing::ExitedWithCode(7), "");
 }
 
-TEST(Result, HoldsAValueOrAnErrorAndNeverBoth) {
+TEST(Result, HoldsValueOrError) {
   const Result<int, std::string> good = 5;
   const Result<int, std::string> bad = Failure{std::string("no disk")};
   EXPECT_EQ(good.value(), 5);
   EXPECT_EQ(bad.error(), "no disk");
-  EXPECT_DEATH((void)bad.value(), "a failed result has no value");
-  EXPECT_DEATH((void)good.error(), "a good result has no error");
+  EXPECT_DEATH((void)bad.value(), "called on a failed result");
+  EXPECT_DEATH((void)good.error(), "called on a successful result");
 }
 
 TEST(Number, DifferenceNeverWrapsAround) {

@@ -1,4 +1,4 @@
-// An index that finds slots by hash, and the map made of it.
+// Tests of SlotIndex and SlotMap.
 #include "coordinator/common/base/slot_map.h"
 
 #include <map>
@@ -13,7 +13,7 @@ namespace {
 
 using Slot = SlotIndex::Slot;
 
-// As if all keys had the same hash but for a few bits: long runs of neighbours in few tables.
+// A key with few distinct hashes, which causes long probe sequences.
 struct Crowded {
   std::uint32_t number = 0;
   bool operator==(const Crowded&) const = default;
@@ -32,7 +32,7 @@ struct std::hash<vow::Crowded> {
 namespace vow {
 namespace {
 
-TEST(SlotIndex, TellsSlotsOfTheSameHashApart) {
+TEST(SlotIndex, DistinguishesSlotsWithSameHash) {
   SlotIndex index;
   for (Slot slot = 0; slot < 20; ++slot) index.insert(77, slot);
   EXPECT_EQ(index.find(77, [](Slot slot) { return slot == 13; }), 13u);
@@ -40,8 +40,8 @@ TEST(SlotIndex, TellsSlotsOfTheSameHashApart) {
   EXPECT_EQ(index.find(78, [](Slot) { return true; }), SlotIndex::no_slot);
 }
 
-TEST(SlotIndex, FindsTheOthersWhenOneIsErased) {
-  // Hashes that crowd round the end of a table, so that runs go round it.
+TEST(SlotIndex, FindsRemainingSlotsAfterErase) {
+  // The hashes cluster at the end of a table, so that probe sequences wrap around.
   SlotIndex index;
   const auto hash = [](Slot slot) { return std::size_t{62 + slot % 5}; };
   for (Slot slot = 0; slot < 40; ++slot) index.insert(hash(slot), slot);
@@ -53,13 +53,13 @@ TEST(SlotIndex, FindsTheOthersWhenOneIsErased) {
   EXPECT_EQ(index.size(), 20u);
 }
 
-TEST(SlotIndexDeathTest, KnowsWhatItDoesNotHold) {
+TEST(SlotIndexDeathTest, RejectsEraseOfAbsentSlot) {
   SlotIndex index;
   index.insert(1, 1);
   EXPECT_DEATH(index.erase(1, 2), "slot 2 is not in the index");
 }
 
-TEST(SlotMap, IsAMap) {
+TEST(SlotMap, MatchesStdMap) {
   SlotMap<Crowded, std::string> map;
   std::map<std::uint32_t, std::string> model;
   Random random(1);
@@ -83,7 +83,7 @@ TEST(SlotMap, IsAMap) {
   EXPECT_EQ(walked, model);
 }
 
-TEST(SlotMap, KeepsValuesWhereTheyAre) {
+TEST(SlotMap, ValueAddressesAreStable) {
   SlotMap<Crowded, std::string> map;
   std::string& first = map[{1}];
   first = "first";
@@ -92,7 +92,7 @@ TEST(SlotMap, KeepsValuesWhereTheyAre) {
   EXPECT_EQ(first, "first");
 }
 
-TEST(SlotMap, GivesANewKeyNothingOfAnErasedOne) {
+TEST(SlotMap, ReusedSlotIsCleared) {
   SlotMap<Crowded, std::string> map;
   map[{1}] = "first";
   map.erase({1});

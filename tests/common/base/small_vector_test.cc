@@ -1,4 +1,4 @@
-// A list that needs no memory of its own while it is short.
+// Tests of SmallVector.
 #include "coordinator/common/base/small_vector.h"
 
 #include <vector>
@@ -19,7 +19,7 @@ List up_to(int last) {
   return list;
 }
 
-TEST(Few, HoldsMoreThanFitInPlace) {
+TEST(SmallVector, GrowsBeyondInlineCapacity) {
   EXPECT_THAT(up_to(3), ElementsAre(1, 2, 3));
   EXPECT_THAT(up_to(4), ElementsAre(1, 2, 3, 4));
   std::vector<int> many(100);
@@ -27,7 +27,7 @@ TEST(Few, HoldsMoreThanFitInPlace) {
   EXPECT_THAT(up_to(100), ElementsAreArray(many));
 }
 
-TEST(Few, IsCopied) {
+TEST(SmallVector, Copies) {
   for (const int size : {2, 5}) {
     const List original = up_to(size);
     List copy = original;
@@ -38,7 +38,7 @@ TEST(Few, IsCopied) {
   }
 }
 
-TEST(Few, IsMovedAndLeavesAnEmptyOneThatCanBeUsed) {
+TEST(SmallVector, MovedFromVectorIsEmptyAndUsable) {
   for (const int size : {2, 5}) {
     List from = up_to(size);
     List to = up_to(7);
@@ -50,7 +50,7 @@ TEST(Few, IsMovedAndLeavesAnEmptyOneThatCanBeUsed) {
   }
 }
 
-TEST(Few, TakesALongerOneAfterAShorter) {
+TEST(SmallVector, AssignsLongerAfterShorter) {
   List list = up_to(5);
   list.clear();
   EXPECT_TRUE(list.empty());
@@ -59,7 +59,7 @@ TEST(Few, TakesALongerOneAfterAShorter) {
   EXPECT_THAT(list, ElementsAre(1, 2, 3, 4, 5, 6));
 }
 
-TEST(Few, TakesAValueOfItsOwn) {
+TEST(SmallVector, PushesOwnElement) {
   List list = up_to(3);
   list.push_back(*list.begin());
   EXPECT_THAT(list, ElementsAre(1, 2, 3, 1));

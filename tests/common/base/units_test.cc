@@ -1,4 +1,4 @@
-// How people write durations, sizes and addresses, and how they misspell words.
+// Tests of parsing and formatting durations, sizes and endpoints, and of edit distance.
 #include "coordinator/common/base/units.h"
 
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 namespace vow {
 namespace {
 
-TEST(Durations, HaveAUnit) {
+TEST(Durations, ParsesUnits) {
   EXPECT_EQ(parse_duration_ms("250ms"), 250u);
   EXPECT_EQ(parse_duration_ms("10s"), 10'000u);
   EXPECT_EQ(parse_duration_ms("2m"), 120'000u);
@@ -18,25 +18,25 @@ TEST(Durations, HaveAUnit) {
   EXPECT_EQ(parse_duration_ms("0"), 0u);
 }
 
-TEST(Durations, OfOtherFormsAreRefused) {
+TEST(Durations, RejectsInvalidInput) {
   for (const char* text : {"", "10", "s", "10 s", "-1s", "1.5s", "10S", "10sec", "99999999999999999999ms",
                            "9999999999999999999h"})
     EXPECT_EQ(parse_duration_ms(text), std::nullopt) << text;
 }
 
-TEST(Sizes, CountInThousandsOrIn1024) {
+TEST(Sizes, ParsesDecimalAndBinaryUnits) {
   EXPECT_EQ(parse_size_bytes("512"), 512u);
   EXPECT_EQ(parse_size_bytes("64MB"), 64'000'000u);
   EXPECT_EQ(parse_size_bytes("64MiB"), 67'108'864u);
   EXPECT_EQ(parse_size_bytes("1GiB"), 1'073'741'824u);
 }
 
-TEST(Sizes, OfOtherFormsAreRefused) {
+TEST(Sizes, RejectsInvalidInput) {
   for (const char* text : {"", "MB", "64 MB", "64mb", "-1", "1e3", "99999999999TiB"})
     EXPECT_EQ(parse_size_bytes(text), std::nullopt) << text;
 }
 
-TEST(Units, AreWrittenAsTheyAreRead) {
+TEST(Units, RoundTrips) {
   for (const std::uint64_t number : {0ull, 1ull, 999ull, 1000ull, 60'000ull, 90'000ull, 86'400'000ull}) {
     EXPECT_EQ(parse_duration_ms(format_duration(number)), number);
     EXPECT_EQ(parse_size_bytes(format_size(number)), number);
@@ -45,7 +45,7 @@ TEST(Units, AreWrittenAsTheyAreRead) {
   EXPECT_EQ(format_size(64u << 20), "64MiB");
 }
 
-TEST(Units, AreRoundedForPeople) {
+TEST(Units, HumanizesDurations) {
   EXPECT_EQ(about(999), "999ms");
   EXPECT_EQ(about(3450), "3.5s");
   EXPECT_EQ(about(59'900), "59s");
@@ -54,20 +54,20 @@ TEST(Units, AreRoundedForPeople) {
   EXPECT_EQ(about(200'000'000), "2d 7h");
 }
 
-TEST(Endpoints, AreHostAndPort) {
+TEST(Endpoints, ParsesHostAndPort) {
   EXPECT_EQ(parse_endpoint("node-a:7401"), (Endpoint{"node-a", 7401}));
   EXPECT_EQ(parse_endpoint("[::1]:7480"), (Endpoint{"::1", 7480}));
   EXPECT_EQ(to_string(Endpoint{"::1", 7480}), "[::1]:7480");
   EXPECT_EQ(to_string(Endpoint{}), "");
 }
 
-TEST(Endpoints, OfOtherFormsAreRefused) {
+TEST(Endpoints, RejectsInvalidInput) {
   for (const char* text :
        {"", "node", ":7400", "node:", "node:x", "node:65536", "::1:7480", "http://node:7480"})
     EXPECT_EQ(parse_endpoint(text), std::nullopt) << text;
 }
 
-TEST(Endpoints, ComeInLists) {
+TEST(Endpoints, ParsesLists) {
   EXPECT_EQ(parse_endpoints(""), std::vector<Endpoint>{});
   EXPECT_EQ(parse_endpoints("a:1, b:2"), (std::vector<Endpoint>{{"a", 1}, {"b", 2}}));
   EXPECT_EQ(parse_endpoints("a:1,"), std::nullopt);
@@ -84,7 +84,7 @@ TEST(NodeAddresses, MalformedElementIsRejected) {
     EXPECT_FALSE(parse_node_addresses(text).ok()) << text;
 }
 
-TEST(EditsBetween, AreCountedByCharacters) {
+TEST(EditDistance, CountsCharacterEdits) {
   EXPECT_EQ(edits_between("lisen", "listen"), 1u);
   EXPECT_EQ(edits_between("", "abc"), 3u);
   EXPECT_EQ(edits_between("kitten", "sitting"), 3u);

@@ -1,5 +1,4 @@
-// What a channel promises to those who call, whatever the server does. The server is the test itself, by
-// hand.
+// Tests of Channel against a manually scripted server.
 #include "coordinator/common/rpc/channel.h"
 
 #include <atomic>
@@ -26,22 +25,22 @@ using ::testing::HasSubstr;
 using Kind = CallFailure::Kind;
 namespace protocol = apache::thrift::protocol;
 
-// Reads calls and writes answers, as the test wants them.
+// A server connection that the test drives step by step.
 class ByHand {
  public:
   explicit ByHand(RawListener& listener) : socket_(listener.accept()) {}
 
-  // The seqid of the next call.
+  // Returns the seqid of the next call.
   std::int32_t next_call() {
     while (calls_.empty()) {
       const auto got = socket_.receive();
-      VOW_CHECK(got && !got->empty(), "no call comes");
+      VOW_CHECK(got && !got->empty(), "no call was received");
       const auto status = cutter_.feed({reinterpret_cast<const std::uint8_t*>(got->data()), got->size()},
                                        [this](net::Bytes message) {
                                          calls_.push_back(reader_.begin(message)->seqid);
                                          return true;
                                        });
-      VOW_CHECK(status == net::FrameCutter::Status::fed, "no frames come");
+      VOW_CHECK(status == net::FrameCutter::Status::fed, "received an invalid frame");
     }
     const std::int32_t seqid = calls_.front();
     calls_.pop_front();
@@ -55,7 +54,7 @@ class ByHand {
   void except(std::int32_t seqid) {
     using apache::thrift::TApplicationException;
     write(protocol::T_EXCEPTION, seqid,
-          TApplicationException(TApplicationException::INTERNAL_ERROR, "oh dear"));
+          TApplicationException(TApplicationException::INTERNAL_ERROR, "injected error"));
   }
   RawSocket& socket() { return socket_; }
 
@@ -66,7 +65,7 @@ class ByHand {
     const std::size_t begin = net::begin_frame(out);
     writer_.write(out, type, "ping", seqid, body);
     net::end_frame(out, begin);
-    VOW_CHECK(socket_.send(out), "the client is gone");
+    VOW_CHECK(socket_.send(out), "the client disconnected");
   }
 
   RawSocket socket_;
@@ -76,7 +75,7 @@ class ByHand {
   std::deque<std::int32_t> calls_;
 };
 
-// What became of a call, once it is known.
+// The eventual result of a call.
 class Fate {
  public:
   Done<wire::Done> done() {
@@ -84,9 +83,9 @@ class Fate {
       promise_.set_value(result.ok() ? std::nullopt : std::optional(*result.error().failure()));
     };
   }
-  // None: it succeeded.
+  // Waits for the call. Returns nullopt on success.
   std::optional<CallFailure> get() {
-    VOW_CHECK(future_.wait_for(10s) == std::future_status::ready, "the call has no end");
+    VOW_CHECK(future_.wait_for(10s) == std::future_status::ready, "the call did not complete");
     return future_.get();
   }
   [[nodiscard]] bool is_known() const { return future_.wait_for(0s) == std::future_status::ready; }
@@ -115,7 +114,7 @@ class ChannelTest : public ::testing::Test {
   std::optional<Client> client_;
 };
 
-TEST_F(ChannelTest, GivesEachCallItsAnswerInWhateverOrderTheyCome) {
+TEST_F(ChannelTest, MatchesOutOfOrderResponses) {
   open();
   Fate& first = ping();
   Fate& second = ping();
@@ -134,7 +133,7 @@ TEST_F(ChannelTest, GivesEachCallItsAnswerInWhateverOrderTheyCome) {
   EXPECT_EQ(second.get(), std::nullopt);
 }
 
-TEST_F(ChannelTest, EndsACallAtItsDeadlineAndDropsItsLateAnswer) {
+TEST_F(ChannelTest, TimesOutCallAndDropsLateResponse) {
   open();
   Fate& hasty = ping(30ms);
   Fate& patient = ping();
@@ -143,7 +142,7 @@ TEST_F(ChannelTest, EndsACallAtItsDeadlineAndDropsItsLateAnswer) {
   const auto failure = hasty.get();
   ASSERT_TRUE(failure.has_value());
   EXPECT_EQ(failure->kind, Kind::unanswered);
-  EXPECT_THAT(failure->what, HasSubstr("no answer from 127.0.0.1 port"));
+  EXPECT_THAT(failure->what, HasSubstr("timed out waiting for a response from 127.0.0.1 port"));
   EXPECT_FALSE(patient.is_known());
   server.answer(late);
   server.answer(server.next_call());
@@ -152,7 +151,7 @@ TEST_F(ChannelTest, EndsACallAtItsDeadlineAndDropsItsLateAnswer) {
   EXPECT_EQ(channel_->figures().connects, 1u);
 }
 
-TEST_F(ChannelTest, KeepsEveryDeadlineEvenIfALaterCallHasAnEarlierOne) {
+TEST_F(ChannelTest, HonorsEarlierDeadlineOfLaterCall) {
   open();
   Fate& long_one = ping(10s);
   ByHand server(listener_);
@@ -164,7 +163,7 @@ TEST_F(ChannelTest, KeepsEveryDeadlineEvenIfALaterCallHasAnEarlierOne) {
   EXPECT_FALSE(long_one.is_known());
 }
 
-TEST_F(ChannelTest, LetsNeitherAnExceptionNorAStrangeAnswerTouchOtherCalls) {
+TEST_F(ChannelTest, IsolatesExceptionsAndUnknownResponses) {
   open();
   Fate& failing = ping();
   Fate& other = ping();
@@ -173,7 +172,7 @@ TEST_F(ChannelTest, LetsNeitherAnExceptionNorAStrangeAnswerTouchOtherCalls) {
   const auto failure = failing.get();
   ASSERT_TRUE(failure.has_value());
   EXPECT_EQ(failure->kind, Kind::unanswered);
-  EXPECT_THAT(failure->what, HasSubstr("oh dear"));
+  EXPECT_THAT(failure->what, HasSubstr("injected error"));
   server.answer(123456);
   server.answer(-1);
   server.answer(server.next_call());
@@ -181,7 +180,7 @@ TEST_F(ChannelTest, LetsNeitherAnExceptionNorAStrangeAnswerTouchOtherCalls) {
   EXPECT_EQ(channel_->figures().connects, 1u);
 }
 
-TEST_F(ChannelTest, EndsAllCallsWhenTheConnectionBreaksAndConnectsAgain) {
+TEST_F(ChannelTest, FailsCallsOnDisconnectAndReconnects) {
   open();
   Fate& served = ping();
   {
@@ -203,7 +202,7 @@ TEST_F(ChannelTest, EndsAllCallsWhenTheConnectionBreaksAndConnectsAgain) {
   EXPECT_EQ(channel_->figures().connects, 2u);
 }
 
-TEST_F(ChannelTest, SaysOfACallThatNeverLeftThatItNeverLeft) {
+TEST_F(ChannelTest, ReportsUnsentCall) {
   open({.port = testing::free_port()});
   const auto failure = ping().get();
   ASSERT_TRUE(failure.has_value());
@@ -211,7 +210,7 @@ TEST_F(ChannelTest, SaysOfACallThatNeverLeftThatItNeverLeft) {
   EXPECT_THAT(failure->what, HasSubstr("Connection refused"));
 }
 
-TEST_F(ChannelTest, FailsCallsAtOnceWhileItBacksOff) {
+TEST_F(ChannelTest, FailsFastDuringBackoff) {
   open({.port = testing::free_port(), .back_off_ms = 60'000, .back_off_ms_max = 60'000});
   EXPECT_EQ(ping().get()->kind, Kind::unsent);
   Fate& at_once = ping();
@@ -220,7 +219,7 @@ TEST_F(ChannelTest, FailsCallsAtOnceWhileItBacksOff) {
   EXPECT_EQ(channel_->figures().failed_connects, 1u);
 }
 
-TEST_F(ChannelTest, BacksOffFromAServerThatTakesConnectionsAndEndsThem) {
+TEST_F(ChannelTest, BacksOffWhenServerClosesWithoutResponding) {
   open({.back_off_ms = 60'000, .back_off_ms_max = 60'000});
   Fate& lost = ping();
   static_cast<void>(listener_.accept());
@@ -229,7 +228,7 @@ TEST_F(ChannelTest, BacksOffFromAServerThatTakesConnectionsAndEndsThem) {
   EXPECT_FALSE(listener_.is_asked_within(20ms));
 }
 
-TEST_F(ChannelTest, FailsCallsOfCallbacksAtOnceLikewise) {
+TEST_F(ChannelTest, FailsFastInCallbackDuringBackoff) {
   open({.back_off_ms = 60'000, .back_off_ms_max = 60'000});
   Fate next;
   std::promise<bool> was_known;
@@ -242,7 +241,7 @@ TEST_F(ChannelTest, FailsCallsOfCallbacksAtOnceLikewise) {
   EXPECT_EQ(next.get()->kind, Kind::unsent);
 }
 
-TEST_F(ChannelTest, WaitsTwiceAsLongAfterEachFailure) {
+TEST_F(ChannelTest, BackoffIsExponential) {
   open({.port = testing::free_port(), .back_off_ms = 1, .back_off_ms_max = 60'000});
   const auto begun = std::chrono::steady_clock::now();
   ASSERT_TRUE(
@@ -250,7 +249,7 @@ TEST_F(ChannelTest, WaitsTwiceAsLongAfterEachFailure) {
   EXPECT_GT(std::chrono::steady_clock::now() - begun, 200ms) << "at least half of 1 + 2 + ... + 256 ms";
 }
 
-TEST_F(ChannelTest, ConnectsAgainWhenTheBackOffIsOver) {
+TEST_F(ChannelTest, ReconnectsAfterBackoff) {
   open({.back_off_ms = 1, .back_off_ms_max = 20});
   Fate& lost = ping();
   static_cast<void>(listener_.accept());
@@ -261,8 +260,8 @@ TEST_F(ChannelTest, ConnectsAgainWhenTheBackOffIsOver) {
   }));
 }
 
-TEST_F(ChannelTest, GivesUpAConnectionThatDoesNotComeAbout) {
-  // A listener whose queue is full answers no one.
+TEST_F(ChannelTest, TimesOutConnect) {
+  // A listener with a full backlog does not complete handshakes.
   net::Socket full(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in here{};
   here.sin_family = AF_INET;
@@ -275,10 +274,10 @@ TEST_F(ChannelTest, GivesUpAConnectionThatDoesNotComeAbout) {
   const auto failure = ping().get();
   ASSERT_TRUE(failure.has_value());
   EXPECT_EQ(failure->kind, Kind::unsent);
-  EXPECT_THAT(failure->what, HasSubstr("within 50 ms"));
+  EXPECT_THAT(failure->what, HasSubstr("timed out after 50 ms"));
 }
 
-TEST_F(ChannelTest, EndsTheConnectionOnBytesThatAreNoAnswer) {
+TEST_F(ChannelTest, DisconnectsOnInvalidFrame) {
   open();
   Fate& fate = ping();
   ByHand server(listener_);
@@ -288,7 +287,7 @@ TEST_F(ChannelTest, EndsTheConnectionOnBytesThatAreNoAnswer) {
   EXPECT_TRUE(server.socket().is_closed_within(10s));
 }
 
-TEST_F(ChannelTest, EndsTheConnectionOnAFrameThatIsNoAnswer) {
+TEST_F(ChannelTest, DisconnectsOnInvalidMessage) {
   open();
   Fate& fate = ping();
   ByHand server(listener_);
@@ -298,17 +297,17 @@ TEST_F(ChannelTest, EndsTheConnectionOnAFrameThatIsNoAnswer) {
   EXPECT_TRUE(server.socket().is_closed_within(10s));
 }
 
-TEST_F(ChannelTest, BoundsTheCallsThatWait) {
+TEST_F(ChannelTest, LimitsCallsInFlight) {
   open({.calls_in_flight_max = 2});
   static_cast<void>(ping());
   static_cast<void>(ping());
   const auto failure = ping().get();
   ASSERT_TRUE(failure.has_value());
   EXPECT_EQ(failure->kind, Kind::unsent);
-  EXPECT_THAT(failure->what, HasSubstr("2 calls wait"));
+  EXPECT_THAT(failure->what, HasSubstr("too many calls in flight (2)"));
 }
 
-TEST_F(ChannelTest, BoundsTheBytesThatWaitForAServerThatReadsNothing) {
+TEST_F(ChannelTest, LimitsUnsentBytes) {
   open({.unsent_bytes_max = 1u << 20});
   std::vector<wire::Vote> votes(1000, some_vote());
   std::atomic<int> unsent = 0;
@@ -326,7 +325,7 @@ TEST_F(ChannelTest, BoundsTheBytesThatWaitForAServerThatReadsNothing) {
   channel_.reset();
 }
 
-TEST_F(ChannelTest, EndsItsCallsWhenItEnds) {
+TEST_F(ChannelTest, FailsPendingCallsOnDestruction) {
   open();
   Fate& fate = ping();
   ByHand server(listener_);
@@ -338,11 +337,11 @@ TEST_F(ChannelTest, EndsItsCallsWhenItEnds) {
   EXPECT_THAT(failure->what, HasSubstr("the channel was closed"));
 }
 
-TEST_F(ChannelTest, KnowsNamesAndIPv6) {
+TEST_F(ChannelTest, ResolvesHostNames) {
   Served served;
   served.start();
   open({.host = "localhost", .port = served.port});
-  // The name may stand for ::1 too, where nobody listens: the next attempt takes the next address.
+  // The name may also resolve to ::1, where nothing listens; the next attempt uses the next address.
   EXPECT_TRUE(eventually([&] { return client_->ping({}, 5s).ok(); }));
   channel_.reset();
   open({.host = "no-such-host.invalid", .port = served.port});
@@ -351,7 +350,7 @@ TEST_F(ChannelTest, KnowsNamesAndIPv6) {
   EXPECT_EQ(failure->kind, Kind::unsent);
 }
 
-TEST_F(ChannelTest, ServesManyThreadsAtOnce) {
+TEST_F(ChannelTest, SupportsConcurrentCallers) {
   Served served;
   std::atomic<std::uint64_t> votes = 0;
   served.coordinator.on_vote = [&](const txn::Vote& vote) {

@@ -1,4 +1,4 @@
-// Frames of calls, for who sends them by hand.
+// Builders for raw call frames.
 #pragma once
 
 #include <cstdint>
@@ -36,14 +36,14 @@ inline std::string framed(const std::string& message) {
   return out;
 }
 
-// The length of a frame, and nothing of it.
+// Returns a frame header without a body.
 inline std::string declared(std::uint32_t bytes) {
   std::string out(4, '\0');
   net::store_u32(out.data(), bytes);
   return out;
 }
 
-// A call of `method` whose arguments are these bytes.
+// Returns a call of `method` with raw argument bytes.
 inline std::string crafted_call(const std::string& method, const std::string& body) {
   struct Raw {
     const std::string& body;
@@ -55,7 +55,7 @@ inline std::string crafted_call(const std::string& method, const std::string& bo
   return std::string(CallFrame::encode(method, Raw{body}).bytes());
 }
 
-// The head of a list of structs in field 1, and none of its elements.
+// Returns the header of a list of structs in field 1, without elements.
 inline std::string list_head(std::uint32_t elements) {
   using apache::thrift::protocol::T_LIST;
   using apache::thrift::protocol::T_STRUCT;

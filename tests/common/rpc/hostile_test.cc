@@ -1,5 +1,5 @@
-// All that clients can do to a server, at once; and meanwhile honest clients are served, and memory stays
-// flat.
+// Runs several attacks on a server concurrently, and checks that normal clients are served and memory stays
+// bounded.
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -28,8 +28,8 @@ using Clock = std::chrono::steady_clock;
 constexpr std::size_t connections_max = 4000;
 constexpr std::size_t partial_bytes_max_total = 16u << 20;
 constexpr std::size_t unsent_bytes_max_total = 16u << 20;
-// What the server may hold by its options, twice (buffers grow by doubling), the same again for what the
-// hostile side of this process holds itself, and slack for the allocator.
+// The server's configured limits, doubled for buffer growth and again for the attackers' own buffers, plus
+// allocator slack.
 constexpr std::size_t growth_bytes_max = 4 * (partial_bytes_max_total + unsent_bytes_max_total) + (64u << 20);
 
 std::size_t resident_bytes() {
@@ -40,7 +40,7 @@ std::size_t resident_bytes() {
   return resident * static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
 }
 
-// Does one hostile thing over and over, in a thread of its own, until it is stopped.
+// Repeats an attack on its own thread until destroyed.
 class Attack {
  public:
   Attack(std::uint16_t port,
@@ -95,7 +95,7 @@ void declare_what_is_huge(std::uint16_t port, Random& random, const std::atomic<
   socket.is_closed_within(20ms);
 }
 
-// Many connections, each with the beginning of a large frame, a little more of it now and then.
+// Opens many connections and slowly sends a large frame on each.
 void trickle(std::uint16_t port, Random& random, const std::atomic<bool>& stop) {
   std::vector<RawSocket> sockets;
   for (int i = 0; i < 200 && !stop; ++i) {
@@ -108,7 +108,7 @@ void trickle(std::uint16_t port, Random& random, const std::atomic<bool>& stop) 
   }
 }
 
-// Calls and takes no answer, until the server has read nothing more for a while.
+// Sends calls without reading responses, until the server stops reading.
 void read_nothing(std::uint16_t port, Random&, const std::atomic<bool>& stop) {
   std::string pings;
   for (int i = 0; i < 1000; ++i) pings += a_ping(i);
@@ -121,7 +121,7 @@ void read_nothing(std::uint16_t port, Random&, const std::atomic<bool>& stop) {
   }
 }
 
-// Thousands of connections that say nothing, or wait for ever.
+// Opens thousands of connections that stay silent or poll forever.
 void crowd(std::uint16_t port, Random& random, const std::atomic<bool>& stop) {
   std::vector<RawSocket> sockets;
   for (int i = 0; i < 3000 && !stop; ++i) {
@@ -131,7 +131,7 @@ void crowd(std::uint16_t port, Random& random, const std::atomic<bool>& stop) {
   for (RawSocket& socket : sockets) socket.send_some(a_ping());
 }
 
-// Many descriptors are needed, on both sides.
+// Both sides of each connection need a descriptor in this process.
 void raise_descriptor_limit() {
   rlimit limit{};
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &limit), 0);
@@ -146,20 +146,20 @@ void expect_vote_taken(Client& client, std::uint32_t sequence) {
   ASSERT_EQ(answer->verdict, wire::Verdict::taken);
 }
 
-TEST(HostileClients, HarmNobodyButThemselves) {
+TEST(HostileClients, DoNotAffectOtherClients) {
   raise_descriptor_limit();
   net::ServerOptions options;
   options.connections_max = connections_max;
   options.partial_bytes_max_total = partial_bytes_max_total;
   options.unsent_bytes_max_total = unsent_bytes_max_total;
-  options.unsent_bytes_max = 64u << 10;  // reached before slow_peer_ms, also on a busy machine
+  options.unsent_bytes_max = 64u << 10;  // reached before write_timeout_ms even on a busy machine
   options.frame_ms_max = 500;
   options.slow_peer_ms = 2000;
   options.first_call_ms_max = 1000;
   Served served(options);
-  served.coordinator.on_poll = [](const auto&, const auto&) {};  // for ever
+  served.coordinator.on_poll = [](const auto&, const auto&) {};  // never completes
   served.start();
-  // The honest have their connections already, or get one soon.
+  // Connect the normal clients before the attacks start.
   Reactor reactor;
   Channel channel(reactor, {.port = served.port});
   Client honest(channel);
@@ -174,7 +174,7 @@ TEST(HostileClients, HarmNobodyButThemselves) {
     for (const auto& act :
          {send_garbage, send_changed_calls, declare_what_is_huge, trickle, read_nothing, crowd})
       attacks.push_back(std::make_unique<Attack>(served.port, act));
-    // Where the machine is busy it takes longer until each defence has been needed.
+    // On a busy machine, it takes longer to trigger every defense.
     const auto has_defended_itself = [&] {
       const net::ServerFigures now = served.server->figures();
       return now.dropped > 100 && now.pauses > 0 && now.accepted > 1000;
@@ -189,7 +189,7 @@ TEST(HostileClients, HarmNobodyButThemselves) {
   }
   const net::ServerFigures figures = served.server->figures();
   fmt::print(
-      "resident {} MiB, then {} MiB at most; {} connections accepted, {} refused, {} dropped, {} pauses, "
+      "resident {} MiB, then {} MiB at most; {} connections accepted, {} rejected, {} dropped, {} pauses, "
       "{} calls; rounds of the attacks: {}\n",
       resident_before >> 20, resident_max >> 20, figures.accepted, figures.refused, figures.dropped,
       figures.pauses, figures.calls, fmt::join(rounds, " "));
@@ -198,7 +198,7 @@ TEST(HostileClients, HarmNobodyButThemselves) {
   EXPECT_GT(figures.pauses, 0u);
   EXPECT_GT(figures.accepted, 1000u);
   EXPECT_EQ(served.channel->figures().connects, 1u);
-  // When they are gone nothing is left of them.
+  // No resources remain after the attackers disconnect.
   EXPECT_TRUE(eventually([&] { return served.server->figures().connections <= 2; }));
   EXPECT_EQ(served.server->figures().partial_bytes, 0u);
   EXPECT_EQ(served.server->figures().unsent_bytes, 0u);

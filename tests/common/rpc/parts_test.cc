@@ -1,4 +1,4 @@
-// The parts that need no socket: cutting frames, reading messages within limits, matching answers to calls.
+// Tests of the components that need no socket: frame splitting, message decoding and pending calls.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -37,7 +37,7 @@ class Cutting : public ::testing::Test {
   std::size_t take_ = SIZE_MAX;
 };
 
-TEST_F(Cutting, HandsOverEachFrameHoweverItArrives) {
+TEST_F(Cutting, ReassemblesFragmentedFrames) {
   Random random(7);
   std::string stream;
   std::vector<std::string> sent;
@@ -54,7 +54,7 @@ TEST_F(Cutting, HandsOverEachFrameHoweverItArrives) {
   EXPECT_EQ(cutter_.kept(), 0u);
 }
 
-TEST_F(Cutting, KeepsWhatIsNotTakenUntilMoreIsWanted) {
+TEST_F(Cutting, BuffersUndeliveredFrames) {
   take_ = 1;
   EXPECT_EQ(feed(framed("one") + framed("two") + framed("three")), Status::stopped);
   EXPECT_THAT(messages_, ElementsAre("one"));
@@ -65,7 +65,7 @@ TEST_F(Cutting, KeepsWhatIsNotTakenUntilMoreIsWanted) {
   EXPECT_THAT(messages_, ElementsAre("one", "two", "three"));
 }
 
-TEST_F(Cutting, AllocatesForWhatArrivedAndNotForWhatWasDeclared) {
+TEST_F(Cutting, DoesNotAllocateForDeclaredLength) {
   net::FrameCutter cutter(1u << 30);
   const auto none = [](net::Bytes) { return true; };
   EXPECT_EQ(cutter.feed(bytes_of(std::string("\x3f\xff\xff\xff", 4)), none), Status::fed);
@@ -74,7 +74,7 @@ TEST_F(Cutting, AllocatesForWhatArrivedAndNotForWhatWasDeclared) {
   EXPECT_LT(cutter.capacity(), 4096u);
 }
 
-TEST_F(Cutting, RefusesFramesThatAreTooLargeOrEmpty) {
+TEST_F(Cutting, RejectsOversizedAndEmptyFrames) {
   EXPECT_EQ(feed(framed(std::string(1000, 'x'))), Status::fed);
   EXPECT_EQ(feed(std::string("\x00\x00\x03\xe9", 4)), Status::too_large);
   net::FrameCutter other(1000);
@@ -103,7 +103,7 @@ std::string read_vote(net::MessageReader& reader, const std::string& message, wi
   return why;
 }
 
-TEST(Messages, AreReadAsTheyWereWritten) {
+TEST(Messages, RoundTrip) {
   wire::Vote vote;
   vote.xid = "an xid";
   vote.nonce = 12345678901;
@@ -121,7 +121,7 @@ TEST(Messages, AreReadAsTheyWereWritten) {
   }
 }
 
-TEST(Messages, ThatAreCutOrPaddedAreRefused) {
+TEST(Messages, RejectsTruncationAndTrailingBytes) {
   wire::Vote vote;
   vote.xid = "an xid";
   const std::string whole = a_call(vote);
@@ -129,11 +129,11 @@ TEST(Messages, ThatAreCutOrPaddedAreRefused) {
   wire::Vote read;
   for (std::size_t size = 0; size < whole.size(); ++size)
     EXPECT_NE(read_vote(reader, whole.substr(0, size), read), "") << size;
-  EXPECT_THAT(read_vote(reader, whole + "x", read), HasSubstr("bytes follow its end"));
+  EXPECT_THAT(read_vote(reader, whole + "x", read), HasSubstr("trailing bytes"));
   EXPECT_EQ(read_vote(reader, whole, read), "");
 }
 
-TEST(Messages, WithAnyByteChangedAreReadOrRefusedAndNothingElse) {
+TEST(Messages, SurvivesEveryByteMutation) {
   wire::Vote vote;
   vote.xid = "an xid";
   vote.resource = "db";
@@ -150,7 +150,7 @@ TEST(Messages, WithAnyByteChangedAreReadOrRefusedAndNothingElse) {
   EXPECT_GT(refused, 0u);
 }
 
-// The arguments of `method` as bytes that no generated code would write.
+// Returns a `votes` call with raw argument bytes.
 std::string crafted(const std::string& body) {
   std::string out;
   struct Raw {
@@ -178,16 +178,16 @@ std::string why_refused(net::MessageReader& reader, const std::string& message) 
   return reader.read(args);
 }
 
-TEST(Messages, MayNotDeclareMoreElementsThanTheyHaveBytes) {
+TEST(Messages, RejectsMoreElementsThanBytes) {
   net::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 100'000'000});
   const auto why = [&](const std::string& body) {
     return why_refused<wire::Coordinator_votes_args>(reader, crafted(body));
   };
-  // Refused at the head: nothing is allocated for elements first.
+  // The list header is rejected before any element is allocated.
   EXPECT_THAT(why(list_head(protocol::T_STRUCT, 100'000'000)), HasSubstr("size limit"));
   EXPECT_THAT(why(list_head(protocol::T_STRUCT, 20)), HasSubstr("size limit"));  // 8 bytes are left
   EXPECT_NE(why(list_head(protocol::T_STRUCT, 0xffffffff)), "");
-  // Likewise in fields that nobody knows, which are skipped.
+  // The same applies to unknown fields, which are skipped.
   EXPECT_NE(why(list_head(protocol::T_STOP, 100'000'000, 9)), "");
   EXPECT_NE(why(list_head(protocol::T_I64, 0x20000000, 9)), "");
   EXPECT_NE(why(std::string{protocol::T_MAP, 0, 9, protocol::T_STOP, protocol::T_STOP, 0x7f, 0, 0, 0}), "");
@@ -195,7 +195,7 @@ TEST(Messages, MayNotDeclareMoreElementsThanTheyHaveBytes) {
   EXPECT_EQ(why(list_head(protocol::T_STRUCT, 2) + std::string(3, '\0')), "");
 }
 
-TEST(Messages, MayBeReadWithoutEndByOneReader) {
+TEST(Messages, ReaderIsReusableIndefinitely) {
   net::MessageReader reader({});
   wire::Vote vote;
   wire::Vote read;
@@ -204,7 +204,7 @@ TEST(Messages, MayBeReadWithoutEndByOneReader) {
   for (int i = 0; i < 2000; ++i) ASSERT_EQ(read_vote(reader, message, read), "") << i;  // 120 MB
 }
 
-TEST(Messages, MayNotHoldMoreElementsThanAreAllowed) {
+TEST(Messages, EnforcesContainerLimit) {
   net::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 10});
   const auto votes = [](char count) {
     return crafted(list_head(protocol::T_STRUCT, static_cast<std::uint32_t>(count)) +
@@ -214,7 +214,7 @@ TEST(Messages, MayNotHoldMoreElementsThanAreAllowed) {
   EXPECT_NE(why_refused<wire::Coordinator_votes_args>(reader, votes(11)), "");
 }
 
-TEST(Messages, MayNotHoldStringsLongerThanAllowed) {
+TEST(Messages, EnforcesStringLimit) {
   net::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 10});
   wire::Vote vote;
   wire::Vote read;
@@ -224,14 +224,14 @@ TEST(Messages, MayNotHoldStringsLongerThanAllowed) {
   EXPECT_NE(read_vote(reader, a_call(vote), read), "");
 }
 
-TEST(Messages, MayNotNestForEver) {
+TEST(Messages, EnforcesNestingLimit) {
   net::MessageReader reader({});
   std::string nested;
   for (int i = 0; i < 100'000; ++i) nested += std::string{protocol::T_STRUCT, 0, 9};
   EXPECT_NE(why_refused<wire::Coordinator_votes_args>(reader, crafted(nested)), "");
 }
 
-TEST(PendingCalls, AreTakenOnceEachBySeqid) {
+TEST(PendingCalls, TakesEachCallOnce) {
   PendingCalls calls;
   std::vector<std::int32_t> seqids;
   for (int i = 0; i < 1000; ++i) seqids.push_back(calls.add(5, 0, [](const CallOutcome&) {}));
@@ -242,7 +242,7 @@ TEST(PendingCalls, AreTakenOnceEachBySeqid) {
   EXPECT_FALSE(calls.take(-1).has_value());
 }
 
-TEST(PendingCalls, LetOneThatWaitsLongKeepItsPlace) {
+TEST(PendingCalls, LongCallKeepsItsSlot) {
   PendingCalls calls;
   const std::int32_t poll = calls.add(100, 7, [](const CallOutcome&) {});
   for (int i = 0; i < 10'000; ++i) {

@@ -1,4 +1,4 @@
-// A plain connection over loopback, for who does not keep to the protocol; and a plain listener.
+// Raw loopback sockets, for tests that violate the protocol.
 #pragma once
 
 #include <chrono>
@@ -22,10 +22,10 @@ class RawSocket {
  public:
   explicit RawSocket(net::Socket socket) : socket_(std::move(socket)) {}
   static RawSocket connect(std::uint16_t port) { return connect(port, 0); }
-  // For one who reads nothing: the other side cannot send much to it.
+  // Connects with a small receive buffer, to simulate a client that does not read.
   static RawSocket connect_with_little_room(std::uint16_t port) { return connect(port, 4096); }
 
-  // False: the other side has closed.
+  // Returns false if the peer has closed the connection.
   bool send(std::string_view bytes) {
     while (!bytes.empty()) {
       const ssize_t took = ::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
@@ -34,12 +34,12 @@ class RawSocket {
     }
     return true;
   }
-  // As much as the other side takes without waiting.
+  // Sends without blocking and returns the number of bytes written.
   std::size_t send_some(std::string_view bytes) {
     const ssize_t took = ::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
     return took > 0 ? static_cast<std::size_t>(took) : 0;
   }
-  // What is there within `wait`; empty: nothing came. None: the other side has closed.
+  // Returns the bytes received within `wait`, which may be none, or nullopt if the peer has closed.
   std::optional<std::string> receive(std::chrono::milliseconds wait = std::chrono::seconds(10)) {
     pollfd waited{socket_.get(), POLLIN, 0};
     if (::poll(&waited, 1, static_cast<int>(wait.count())) == 0) return "";
@@ -84,10 +84,10 @@ class RawListener {
     socket_ = std::move(*socket);
   }
   [[nodiscard]] std::uint16_t port() const { return net::port_of(socket_); }
-  // The next connection; waits for it, but not for ever.
+  // Accepts the next connection, waiting up to ten seconds.
   RawSocket accept() {
     pollfd waited{socket_.get(), POLLIN, 0};
-    VOW_CHECK(::poll(&waited, 1, 10'000) == 1, "nobody connects");
+    VOW_CHECK(::poll(&waited, 1, 10'000) == 1, "timed out waiting for a connection");
     net::Socket accepted(::accept4(socket_.get(), nullptr, nullptr, SOCK_CLOEXEC));
     VOW_CHECK(accepted.is_open(), "cannot accept");
     return RawSocket(std::move(accepted));

@@ -1,4 +1,4 @@
-// A server, with all that is behind it, and a client of it.
+// A test server with a scripted coordinator, and a client connected to it.
 #pragma once
 
 #include <chrono>
@@ -19,9 +19,9 @@
 
 namespace vow::rpc {
 
-using namespace std::chrono_literals;  // NOLINT(google-build-using-namespace): tests speak of time all along
+using namespace std::chrono_literals;  // NOLINT(google-build-using-namespace): used throughout the tests
 
-// The lines that a server logs.
+// A thread-safe collector of log lines.
 class Lines {
  public:
   void add(std::string line) {
@@ -52,7 +52,7 @@ class Served {
     loop.stop();
   }
 
-  // After the test has scripted the coordinator.
+  // Starts the server. Script the coordinator first.
   void start() {
     loop.start();
     const auto listening = server->start();

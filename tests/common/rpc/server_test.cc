@@ -1,4 +1,4 @@
-// What the server promises about each connection, and each of its limits.
+// Tests of the server's connection handling and limits.
 #include "coordinator/common/net/server.h"
 
 #include <atomic>
@@ -19,12 +19,12 @@ using ::testing::Contains;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-// Nobody else is harmed, whatever was done to one connection.
+// Checks that a new, well-behaved client is still served.
 void expect_honest_clients_served(const Served& served) {
   Reactor reactor;
   Channel channel(reactor, {.port = served.port});
   const auto pong = Client(channel).ping({}, 10s);
-  EXPECT_TRUE(pong.ok()) << pong.error().text() << "; the server said "
+  EXPECT_TRUE(pong.ok()) << pong.error().text() << "; server log: "
                          << ::testing::PrintToString(served.lines.all());
 }
 
@@ -36,7 +36,7 @@ void expect_closed(Served& served, const std::string& bytes, const std::string& 
   expect_honest_clients_served(served);
 }
 
-TEST(ServerListens, AtIPv4AndIPv6AndNames) {
+TEST(ServerListens, OnIPv4IPv6AndHostNames) {
   for (const std::string address : {"127.0.0.1", "::1", "localhost"}) {
     net::ServerOptions options;
     options.address = address;
@@ -47,7 +47,7 @@ TEST(ServerListens, AtIPv4AndIPv6AndNames) {
   }
 }
 
-TEST(ServerListens, OrSaysWhyNot) {
+TEST(ServerListens, ReportsListenErrors) {
   Served first;
   first.start();
   net::ServerOptions taken;
@@ -59,39 +59,39 @@ TEST(ServerListens, OrSaysWhyNot) {
   EXPECT_THAT(in_use.error(), HasSubstr("Address already in use"));
   net::ServerOptions elsewhere;
   elsewhere.address = "192.0.2.1";
-  EXPECT_THAT(net::Server(elsewhere, service).start().error(), HasSubstr("cannot listen at 192.0.2.1"));
+  EXPECT_THAT(net::Server(elsewhere, service).start().error(), HasSubstr("cannot listen on 192.0.2.1"));
   elsewhere.address = "no-such-host.invalid";
   EXPECT_THAT(net::Server(elsewhere, service).start().error(),
-              HasSubstr("cannot listen at no-such-host.invalid"));
+              HasSubstr("cannot listen on no-such-host.invalid"));
 }
 
-TEST(Server, ClosesOnGarbageAndSaysSo) {
+TEST(Server, ClosesAndLogsOnGarbage) {
   Served served;
   served.start();
   expect_closed(served, framed("garbage, garbage"), "it is no message of Thrift's binary protocol");
-  expect_closed(served, declared(0), "an empty frame");
-  expect_closed(served, "GET / HTTP/1.1\r\n\r\n", "more than the allowed 1048576 bytes");
+  expect_closed(served, declared(0), "empty frame");
+  expect_closed(served, "GET / HTTP/1.1\r\n\r\n", "exceeds the limit of 1048576 bytes");
   EXPECT_EQ(served.server->figures().dropped, 3u);
 }
 
-TEST(Server, ClosesOnCallsThatCannotBeRead) {
+TEST(Server, ClosesOnMalformedCall) {
   Served served;
   served.start();
   expect_closed(served, crafted_call("vote", "\x0c"),
-                "vote: it ends too early, or declares more than it holds");
-  expect_closed(served, crafted_call("ping", std::string("\0\0", 2)), "ping: bytes follow its end");
+                "vote: truncated message");
+  expect_closed(served, crafted_call("ping", std::string("\0\0", 2)), "ping: trailing bytes");
   expect_closed(served, crafted_call("votes", list_head(1'000'000'000)), "votes: ");
 }
 
-TEST(Server, ClosesOnWhatIsLargerThanAllowed) {
+TEST(Server, ClosesOnOversizedInput) {
   net::ServerOptions options;
   options.frame_bytes_max = 10'000;
   HandlerOptions handler;
   handler.limits = {.string_bytes_max = 100, .container_elements_max = 50};
   Served served(options, handler);
   served.start();
-  expect_closed(served, declared(10'001), "more than the allowed 10000 bytes");
-  expect_closed(served, declared(0xffffffff), "more than the allowed 10000 bytes");
+  expect_closed(served, declared(10'001), "exceeds the limit of 10000 bytes");
+  expect_closed(served, declared(0xffffffff), "exceeds the limit of 10000 bytes");
   expect_closed(served, crafted_call("votes", list_head(100'000'000)), "votes: ");
   expect_closed(served, crafted_call("votes", list_head(51) + std::string(60, '\0')), "votes: ");
   wire::Vote vote = some_vote();
@@ -103,7 +103,7 @@ TEST(Server, ClosesOnWhatIsLargerThanAllowed) {
   EXPECT_EQ(served.client->vote(vote, 10s)->verdict, wire::Verdict::invalid);
 }
 
-TEST(Server, LogsAFewDropsASecondAndCountsTheRest) {
+TEST(Server, RateLimitsDisconnectLog) {
   Served served;
   served.start();
   for (int i = 0; i < 200; ++i) {
@@ -117,11 +117,11 @@ TEST(Server, LogsAFewDropsASecondAndCountsTheRest) {
     RawSocket hostile = RawSocket::connect(served.port);
     hostile.send(declared(0));
     return hostile.is_closed_within(10s) &&
-           ::testing::Matches(HasSubstr("others were not logged"))(served.lines.all().back());
+           ::testing::Matches(HasSubstr("more messages suppressed"))(served.lines.all().back());
   }));
 }
 
-TEST(Server, RefusesConnectionsBeyondTheirNumberUntilOneLeaves) {
+TEST(Server, EnforcesConnectionLimit) {
   net::ServerOptions options;
   options.connections_max = 3;
   Served served(options);
@@ -132,13 +132,13 @@ TEST(Server, RefusesConnectionsBeyondTheirNumberUntilOneLeaves) {
   EXPECT_TRUE(RawSocket::connect(served.port).is_closed_within(10s));
   EXPECT_EQ(served.server->figures().refused, 1u);
   EXPECT_EQ(served.server->figures().connections, 3u);
-  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("connections refused: 1; 3 are open")));
+  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("connections rejected: 1; the limit of 3 connections")));
   idle.pop_back();
   ASSERT_TRUE(eventually([&] { return served.server->figures().connections == 2; }));
   expect_honest_clients_served(served);
 }
 
-TEST(Server, RefusesConnectionsOnceAsManyFilesAreOpenAsItMayTake) {
+TEST(Server, EnforcesDescriptorLimit) {
   net::ServerOptions options;
   options.descriptors_max = 200;
   Served served(options);
@@ -146,13 +146,13 @@ TEST(Server, RefusesConnectionsOnceAsManyFilesAreOpenAsItMayTake) {
   std::vector<RawSocket> idle;
   while (idle.size() < 200) idle.push_back(RawSocket::connect(served.port));
   ASSERT_TRUE(eventually([&] { return served.server->figures().refused > 0; }));
-  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("files are open, connections among them")));
+  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("the remaining descriptors are reserved")));
   idle.clear();
   ASSERT_TRUE(eventually([&] { return served.server->figures().connections == 0; }));
   expect_honest_clients_served(served);
 }
 
-TEST(Server, ClosesAFrameThatTricklesIn) {
+TEST(Server, ClosesOnSlowFrame) {
   net::ServerOptions options;
   options.frame_ms_max = 100;
   Served served(options);
@@ -161,28 +161,28 @@ TEST(Server, ClosesAFrameThatTricklesIn) {
   loris.send(a_ping());
   ASSERT_TRUE(loris.receive().has_value());
   loris.send(declared(100'000));
-  // A byte now and then does not help.
+  // Sending an occasional byte does not extend the timeout.
   EXPECT_TRUE(eventually([&] { return !loris.send("x") || loris.is_closed_within(5ms); }, 1ms, 10s));
-  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("a frame was not whole after")));
+  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("frame still incomplete after")));
 }
 
-TEST(Server, ClosesAConnectionThatMakesNoFirstCall) {
+TEST(Server, ClosesWithoutFirstCall) {
   net::ServerOptions options;
   options.first_call_ms_max = 1000;
   Served served(options);
   served.start();
   ASSERT_TRUE(served.client->ping({}, 10s).ok());
   EXPECT_TRUE(RawSocket::connect(served.port).is_closed_within(10s));
-  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("it made no call")));
+  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("no call within")));
   EXPECT_TRUE(served.client->ping({}, 10s).ok());
   EXPECT_EQ(served.channel->figures().connects, 1u);
 }
 
-TEST(Server, ClosesAnIdleConnectionButNotOneThatWaitsForAnAnswer) {
+TEST(Server, ClosesIdleConnectionUnlessCallIsPending) {
   net::ServerOptions options;
   options.idle_ms = 500;
   Served served(options);
-  served.coordinator.on_poll = [](const auto&, const auto&) {};  // for ever
+  served.coordinator.on_poll = [](const auto&, const auto&) {};  // never completes
   served.start();
   RawSocket waiting = RawSocket::connect(served.port);
   waiting.send(a_poll());
@@ -193,7 +193,7 @@ TEST(Server, ClosesAnIdleConnectionButNotOneThatWaitsForAnAnswer) {
   EXPECT_THAT(served.lines.all(), IsEmpty());
 }
 
-TEST(Server, StopsReadingAConnectionWithTooManyCallsInFlight) {
+TEST(Server, PausesAtCallLimit) {
   net::ServerOptions options;
   options.calls_in_flight_max = 100;
   Served served(options);
@@ -205,7 +205,7 @@ TEST(Server, StopsReadingAConnectionWithTooManyCallsInFlight) {
     for (const auto& done : std::exchange(waiting, {})) done(services::Polled{});
   };
   served.start();
-  // On the first I/O thread; the eager one comes to the second, and is alone there.
+  // This client occupies the first I/O thread, so `eager` has the second to itself.
   ASSERT_TRUE(served.client->ping({}, 10s).ok());
   RawSocket eager = RawSocket::connect(served.port);
   std::string polls;
@@ -216,7 +216,7 @@ TEST(Server, StopsReadingAConnectionWithTooManyCallsInFlight) {
   EXPECT_EQ(served.server->figures().calls, 101u);
   expect_honest_clients_served(served);
 
-  // With answers it goes on, at once, and none is lost.
+  // Reading resumes as calls complete, and no response is lost.
   std::size_t answers = 0;
   net::FrameCutter cutter(1u << 20);
   EXPECT_TRUE(eventually(
@@ -236,13 +236,13 @@ TEST(Server, StopsReadingAConnectionWithTooManyCallsInFlight) {
   EXPECT_EQ(answers, 1000u);
 }
 
-// Calls all the time, and takes no answer.
+// A client that keeps sending calls and never reads.
 class Deaf {
  public:
   explicit Deaf(std::uint16_t port) : socket_(RawSocket::connect_with_little_room(port)) {
     for (int i = 0; i < 1000; ++i) pings_ += a_ping(i);
   }
-  // As much as the server reads.
+  // Sends until the socket would block.
   void push() {
     while (const std::size_t took = socket_.send_some(std::string_view(pings_).substr(at_)))
       at_ = (at_ + took) % pings_.size();
@@ -254,7 +254,7 @@ class Deaf {
   std::size_t at_ = 0;
 };
 
-TEST(Server, StopsReadingAPeerThatTakesNoAnswersAndThenDropsIt) {
+TEST(Server, PausesThenClosesNonReadingClient) {
   net::ServerOptions options;
   options.unsent_bytes_max = 100'000;
   options.slow_peer_ms = 1000;
@@ -274,11 +274,11 @@ TEST(Server, StopsReadingAPeerThatTakesNoAnswersAndThenDropsIt) {
   EXPECT_GT(unsent, 0u);
   EXPECT_LT(unsent, 4 * options.unsent_bytes_max);
   EXPECT_TRUE(eventually([&] { return served.server->figures().unsent_bytes == 0; }, 1ms, 10s));
-  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("it took no answers for")));
+  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("read no responses for")));
   expect_honest_clients_served(served);
 }
 
-TEST(Server, SendsOneAnswerHoweverLargeItIs) {
+TEST(Server, SendsSingleResponseOfAnySize) {
   net::ServerOptions options;
   options.unsent_bytes_max = 10'000;
   Served served(options);
@@ -303,9 +303,9 @@ TEST(Server, SendsOneAnswerHoweverLargeItIs) {
   EXPECT_GT(answer.size(), 100 * options.unsent_bytes_max);
 }
 
-TEST(Server, DoesNotBlameAPeerForAnswersThatItHasNotSentYet) {
+TEST(Server, WriteTimeoutIgnoresUnflushedResponses) {
   net::ServerOptions options;
-  options.slow_peer_ms = 0;  // looked at every 10 ms, also in the middle of turns
+  options.slow_peer_ms = 0;  // checked every 10 ms, including in the middle of an iteration
   Served served(options);
   served.start();
   std::vector<std::unique_ptr<Channel>> channels;
@@ -316,7 +316,7 @@ TEST(Server, DoesNotBlameAPeerForAnswersThatItHasNotSentYet) {
   EXPECT_EQ(served.server->figures().dropped, 0u);
 }
 
-TEST(Server, BoundsUnfinishedFramesOfAllConnectionsTogether) {
+TEST(Server, LimitsTotalPartialFrameBytes) {
   net::ServerOptions options;
   options.partial_bytes_max_total = 1u << 20;
   Served served(options);
@@ -328,12 +328,12 @@ TEST(Server, BoundsUnfinishedFramesOfAllConnectionsTogether) {
     hogs.back().send(half);
   }
   ASSERT_TRUE(eventually([&] { return served.server->figures().dropped >= 15; }));
-  // Beyond it only for the moment before whoever went too far is closed.
+  // The total exceeds the limit only until the offending connection is closed.
   EXPECT_TRUE(
       eventually([&] { return served.server->figures().partial_bytes <= options.partial_bytes_max_total; }));
   EXPECT_GT(served.server->figures().partial_bytes, 0u);
-  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("too many bytes of unfinished frames")));
-  // Small ones pass even now, also in two pieces.
+  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("memory limit for partial frames")));
+  // Small frames still succeed, even when fragmented.
   RawSocket honest = RawSocket::connect(served.port);
   const std::string ping = a_ping();
   honest.send(ping.substr(0, 9));
@@ -344,7 +344,7 @@ TEST(Server, BoundsUnfinishedFramesOfAllConnectionsTogether) {
   EXPECT_TRUE(eventually([&] { return served.server->figures().partial_bytes == 0; }));
 }
 
-TEST(Server, BoundsUntakenAnswersOfAllConnectionsTogether) {
+TEST(Server, LimitsTotalUnsentBytes) {
   net::ServerOptions options;
   options.unsent_bytes_max_total = 300'000;
   options.unsent_bytes_max = 100'000;
@@ -359,11 +359,11 @@ TEST(Server, BoundsUntakenAnswersOfAllConnectionsTogether) {
     return served.server->figures().dropped >= 3;
   }));
   EXPECT_LT(unsent, options.unsent_bytes_max_total + 4 * options.unsent_bytes_max);
-  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("answers that are not taken")));
+  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("memory limit for unsent responses")));
   expect_honest_clients_served(served);
 }
 
-TEST(Server, CountsWhatComesAndGoes) {
+TEST(Server, ReportsStats) {
   Served served;
   served.start();
   RawSocket client = RawSocket::connect(served.port);
@@ -383,7 +383,7 @@ TEST(Server, CountsWhatComesAndGoes) {
 
 TEST(Server, StopsWithCallsInFlight) {
   Served served;
-  served.coordinator.on_poll = [](const auto&, const auto&) {};  // for ever
+  served.coordinator.on_poll = [](const auto&, const auto&) {};  // never completes
   served.start();
   RawSocket waiting = RawSocket::connect(served.port);
   waiting.send(a_poll());

@@ -14,7 +14,7 @@ namespace {
 using test::xid_of;
 
 Xid random_xid(Random& random) {
-  // Often at the edges, where neighbouring fields might run into each other.
+  // Favor boundary values, which expose overlap between adjacent fields.
   const auto any = [&](std::uint64_t max) {
     return random.chance(0.3) ? (random.chance(0.5) ? 0 : max) : random.between(0, max);
   };
@@ -28,7 +28,7 @@ Xid random_xid(Random& random) {
           .sequence = any32(Xid::sequence_max)};
 }
 
-TEST(AnXid, ReadsAsItWasPrinted) {
+TEST(XidTest, RoundTrips) {
   Random random(1);
   for (int i = 0; i < 20'000; ++i) {
     const Xid xid = random_xid(random);
@@ -38,8 +38,8 @@ TEST(AnXid, ReadsAsItWasPrinted) {
   }
 }
 
-// Databases keep this text in the names of prepared branches.
-TEST(AnXid, KeepsItsText) {
+// Databases store this encoding in the ids of prepared transactions.
+TEST(XidTest, EncodingIsStable) {
   const Xid xid{.cell = 0x89abcdef,
                 .incarnation = 0xfedcba,
                 .term = 0x9876543,
@@ -50,20 +50,20 @@ TEST(AnXid, KeepsItsText) {
   EXPECT_EQ(to_string(xid), "h6lsrrvurit9gtik7ab9d5kmis939audtsc7cl1i");
 }
 
-TEST(AnXid, IsPrintedInDigitsAndLowerCaseLettersThatDatabasesTake) {
+TEST(XidTest, UsesOnlyDigitsAndLowercaseLetters) {
   Random random(2);
   for (int i = 0; i < 1'000; ++i) {
     EXPECT_THAT(to_string(random_xid(random)), ::testing::MatchesRegex("[0-9a-v]+"));
   }
 }
 
-TEST(AnXid, SortsAsItsTextDoes) {
+TEST(XidTest, SortsLikeItsString) {
   Random random(3);
   for (int i = 0; i < 20'000; ++i) {
     const Xid one = random_xid(random);
     const Xid another = random_xid(random);
     Xid other = one;
-    // Alike up to some field, so that each of them decides now and then.
+    // Share most fields, so that each field sometimes decides the order.
     if (random.chance(0.2)) other.cell = another.cell;
     if (random.chance(0.2)) other.incarnation = another.incarnation;
     if (random.chance(0.2)) other.term = another.term;
@@ -76,7 +76,7 @@ TEST(AnXid, SortsAsItsTextDoes) {
   }
 }
 
-TEST(AnXid, SortsByBeginTimeWithinACellAndTerm) {
+TEST(XidTest, SortsByBeginTimeWithinClusterAndTerm) {
   Xid earlier = xid_of(900);
   Xid later = xid_of(1);
   later.begin_ms = earlier.begin_ms + 1;
@@ -85,13 +85,13 @@ TEST(AnXid, SortsByBeginTimeWithinACellAndTerm) {
   EXPECT_LT(to_string(earlier), to_string(later));
 }
 
-TEST(AnXid, LeavesRoomForBranchAndNonceInA64ByteName) {
+TEST(XidTest, FitsIn64ByteNameWithBranchAndNonce) {
   const std::string name = "vow." + to_string(xid_of()) + "." + std::string(BranchName::size_max, 'b') + "." +
-                           std::string(8, '0');  // 40 bits, five to a character
+                           std::string(8, '0');  // 40 bits at five per character
   EXPECT_LE(name.size(), 64u);
 }
 
-TEST(AnXid, IsNotPrintedWithAFieldThatDoesNotFit) {
+TEST(XidTest, RejectsOutOfRangeField) {
   make_checks_throw();
   const auto with = [](auto change) {
     Xid xid = xid_of();
@@ -106,7 +106,7 @@ TEST(AnXid, IsNotPrintedWithAFieldThatDoesNotFit) {
   EXPECT_THROW((void)to_string(with([](Xid& x) { x.sequence = Xid::sequence_max + 1; })), CheckFailed);
 }
 
-TEST(AnXid, IsNotReadFromAnythingElse) {
+TEST(XidTest, RejectsInvalidStrings) {
   const std::string good = to_string(xid_of());
   ASSERT_TRUE(parse_xid(good));
   EXPECT_FALSE(parse_xid(""));
@@ -121,7 +121,7 @@ TEST(AnXid, IsNotReadFromAnythingElse) {
   }
 }
 
-TEST(AnXid, HasItsDeadlineATimeoutAfterItsBegin) {
+TEST(XidTest, DeadlineIsBeginPlusTimeout) {
   EXPECT_EQ(xid_of().deadline_ms(), test::begin_ms + 30'000);
   Xid last = xid_of();
   last.begin_ms = Xid::begin_ms_max;
@@ -129,7 +129,7 @@ TEST(AnXid, HasItsDeadlineATimeoutAfterItsBegin) {
   EXPECT_GT(last.deadline_ms(), last.begin_ms) << "the sum does not wrap around";
 }
 
-TEST(ASessionNumber, TellsItsTermAndItsPlaceInIt) {
+TEST(SessionNumberTest, EncodesTermAndIndex) {
   for (const std::uint32_t of_term : {1u, 7u, Xid::term_max}) {
     for (const std::uint32_t nth : {1u, 9u, Xid::session_max}) {
       const SessionNumber session = session_number(Term(of_term), nth);
@@ -140,7 +140,7 @@ TEST(ASessionNumber, TellsItsTermAndItsPlaceInIt) {
   }
 }
 
-TEST(ABranchName, IsOneToTenOfTheCharactersThatDatabasesTake) {
+TEST(BranchNameTest, ValidatesLengthAndCharacters) {
   for (const char* good : {"a", "0", "z9_-", "0123456789"}) {
     ASSERT_TRUE(BranchName::from(good)) << good;
     EXPECT_EQ(BranchName::from(good)->view(), good);
