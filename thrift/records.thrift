@@ -346,7 +346,7 @@ enum SagaState {
 }
 
 enum StepState {
-  pending = 0,
+  waiting = 0,
   completed = 1,
   /** The step may have been running when the saga aborted. */
   in_doubt = 2,
@@ -371,7 +371,7 @@ struct StepStatus {
 struct Saga {
   1: required SagaId id,
   2: required SagaDefinition definition,
-  3: i64 started_ms,
+  3: i64 start_time_ms,
   4: SagaState state,
   /** One for each step of the definition. */
   5: list<StepStatus> steps,

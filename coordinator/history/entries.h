@@ -1,6 +1,7 @@
 // The entries of the history and their encoding (docs/formats/history.md).
 //
-// Commits are kept as the commands that the log has, since there are so many of them.
+// Commits are the most frequent entries, so they are stored as the command bytes from the log, without
+// re-encoding.
 #pragma once
 
 #include <cstdint>
@@ -16,13 +17,13 @@
 
 namespace vow::history {
 
-// Numbers are never reused.
+// These values are persisted. Never reuse one.
 enum class Kind : std::uint8_t {
   command = 1,
   rollback = 2,
-  saga = 3,     // one that has ended
-  attempt = 4,  // at a step
-  gap = 5,      // since the time in it, until that of the entry, something may be missing
+  saga = 3,     // a finished saga
+  attempt = 4,  // an attempt at a saga step
+  gap = 5,      // entries may be missing between the encoded start time and the time of this entry
 };
 
 struct Entry {
@@ -43,7 +44,8 @@ void append(std::string& entries, const Entry& entry);
 // Returns nothing if the entry is malformed.
 [[nodiscard]] std::optional<wire::Gap> decode_gap(const Entry& entry);
 
-// None if it is of a newer program.
+// Decodes an entry for the API. Returns nullopt for a gap, or if the entry is malformed or from a newer
+// version.
 using Shown = std::variant<wire::TransactionShown, wire::SagaShown>;
 [[nodiscard]] std::optional<Shown> shown(const Entry& entry);
 

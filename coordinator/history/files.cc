@@ -17,7 +17,7 @@ using storage::Result;
 
 constexpr std::uint32_t magic = 0x31484f56;  // "VOH1"
 constexpr std::size_t header_bytes = 40;
-// Clocks of leaders differ a little, so files may overlap.
+// The clocks of leaders differ slightly, so the time ranges of files may overlap.
 constexpr std::uint64_t overlap_ms = 60'000;
 
 std::string encode(const Block& block) {
@@ -31,7 +31,7 @@ std::string encode(const Block& block) {
   return out.take() + block.entries;
 }
 
-// A block within a file that was read.
+// A decoded block that points into a read buffer.
 struct Found {
   Index applied;
   std::uint64_t first_ms = 0;
@@ -39,7 +39,7 @@ struct Found {
   std::string_view entries;
 };
 
-// Up to the first that is damaged.
+// Returns the blocks that precede the first corrupt one.
 std::vector<Found> blocks_of(std::string_view file) {
   std::vector<Found> all;
   while (file.size() >= header_bytes) {
@@ -99,7 +99,7 @@ Result<Files> Files::open(storage::Disk& disk, Options options) {
     if (const auto added = files.add(number); !added) return Failure{added.error()};
   }
   if (files.files_.empty()) return files;
-  // The last file goes on behind its last intact block.
+  // Resume the last file after its last intact block.
   One& last = files.files_.back();
   const auto bytes = read_all(disk, files.name_of(last.number));
   if (!bytes) return Failure{bytes.error()};
@@ -115,7 +115,7 @@ Result<Files> Files::open(storage::Disk& disk, Options options) {
   return files;
 }
 
-// A file in which not even the first block is intact is of no use.
+// Registers an existing file, or removes it if even its first block is corrupt.
 Result<void> Files::add(std::uint64_t number) {
   auto file = disk_->open(name_of(number), storage::Disk::Open::existing);
   if (!file) return Failure{file.error()};

@@ -1,7 +1,7 @@
-// A series of files with blocks of entries, which only grows at its end. When it is too large or too old, its first files are
-// removed. docs/formats/history.md has the format.
+// An append-only series of files that contain blocks of entries (docs/formats/history.md). The oldest files
+// are removed when the series exceeds its size or age limit.
 //
-// Nothing waits for the disk to sync: after a loss of power the end may be missing, and is noticed by its checksum.
+// Writes are not synced. A power loss may lose the tail, and checksums detect a torn block.
 #pragma once
 
 #include <cstdint>
@@ -19,8 +19,8 @@
 namespace vow::history {
 
 struct Block {
-  Index applied;  // the last entry of the log that counts as kept
-  // Times of its entries: none is older than the first or newer than the last.
+  Index applied;  // the last log index that the history covers
+  // Bounds on the timestamps of the entries.
   std::uint64_t first_ms = 0;
   std::uint64_t last_ms = 0;
   std::string entries;
@@ -33,27 +33,27 @@ class Files {
     std::uint64_t bytes_max = 0;
     std::uint64_t file_bytes = 16u << 20;
   };
-  // A file whose end is damaged is used up to there.
+  // Opens the series, and truncates the last file after its last intact block.
   [[nodiscard]] static storage::Result<Files> open(storage::Disk& disk, Options options);
 
-  // Of what was kept before: the last block's.
+  // Returns the log index of the last block.
   [[nodiscard]] Index applied() const { return applied_; }
   [[nodiscard]] std::uint64_t last_ms() const { return last_ms_; }
-  // When the oldest entry was made; 0: there is none.
+  // Returns the timestamp of the oldest entry, or 0 if the series is empty.
   [[nodiscard]] std::uint64_t first_ms() const { return files_.empty() ? 0 : files_.front().first_ms; }
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 
   [[nodiscard]] storage::Result<void> append(const Block& block);
-  // Removes files whose entries are all older.
+  // Removes the files whose entries are all older than `ms`.
   [[nodiscard]] storage::Result<void> remove_before(std::uint64_t ms);
-  // Reads the entries of the blocks that may have some of this time, the latest first, until `each` returns false. It is also told
-  // that none of them is older than this.
+  // read_reverse() visits the blocks that overlap the time range, newest first, until the visitor returns
+  // false. `first_ms` is a lower bound on the timestamps in the block.
   using Each = std::function<bool(std::uint64_t first_ms, std::string_view entries)>;
   [[nodiscard]] storage::Result<void> read_back(std::uint64_t since_ms, std::uint64_t until_ms,
                                                 const Each& each) const;
 
  private:
-  // Blocks that follow one another. A search reads only those parts of a file whose time it wants.
+  // A run of consecutive blocks. A search reads only the extents that overlap its time range.
   struct Part {
     std::uint64_t offset = 0;
     std::uint64_t size = 0;
@@ -64,7 +64,7 @@ class Files {
     std::uint64_t number = 0;
     std::uint64_t first_ms = 0;
     std::uint64_t size = 0;
-    mutable std::vector<Part> parts{};  // of a file from before this start: empty until it is first read
+    mutable std::vector<Part> parts{};  // built on first read for files that predate this process
 
     void note_block(std::uint64_t bytes, std::uint64_t from_ms, std::uint64_t to_ms) const;
   };
@@ -77,7 +77,7 @@ class Files {
   storage::Disk* disk_;
   Options options_;
   std::deque<One> files_;
-  std::unique_ptr<storage::File> last_;  // null: the next block begins a file
+  std::unique_ptr<storage::File> last_;  // null if the next block starts a new file
   std::uint64_t bytes_ = 0;
   Index applied_;
   std::uint64_t last_ms_ = 0;

@@ -21,13 +21,14 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// What waits to be written. It is written before its time once there is much, and dropped if there is far too much.
+// Buffer sizes at which entries are flushed early, and at which new entries are dropped.
 constexpr std::size_t much_bytes = 256u << 10;
 constexpr std::size_t most_bytes = 64u << 20;
-// So that a restart can tell that nothing is missing, a quiet node says now and then how far it is.
+// An idle node records its applied index at this interval, so that a restart can verify that nothing is
+// missing.
 constexpr std::uint64_t progress_ms = 60'000;
 
-// Entries that are not written yet.
+// Buffered entries for one file series.
 struct Series {
   std::string entries;
   std::uint64_t first_ms = 0;
@@ -53,7 +54,7 @@ struct Question {
   wire::SearchHistory about;
   services::HistoryDone done;
 };
-// More are refused: each may take a while.
+// Searches can be slow, so further ones are rejected.
 constexpr std::size_t questions_max = 8;
 
 }  // namespace
@@ -93,7 +94,7 @@ class Keeper::Worker {
   void happened(Index entry, const Entry& about) {
     if (entry > others_kept_) tell(entry, about, &Waiting::others);
   }
-  // What is in no log.
+  // Adds an entry that has no log index.
   void known(const Entry& about) { tell({}, about, &Waiting::others); }
   void skipped_to(Index entry, std::uint64_t at_ms) {
     const std::lock_guard lock(mutex_);
@@ -112,7 +113,7 @@ class Keeper::Worker {
       }
     }
     question.done(Failure{services::Problem{services::Problem::Code::overloaded,
-                                            "others search the history of this node already: try again later",
+                                            "too many concurrent history searches on this node; retry later",
                                             {}}});
   }
 
@@ -121,8 +122,8 @@ class Keeper::Worker {
     auto opened = Files::open(*disk_, {.name = name, .bytes_max = bytes_max});
     if (opened) return *std::move(opened);
     options_.warn(
-        fmt::format("no history is kept: {}. Nothing else depends on it. Its directory may be "
-                    "emptied while this node is stopped",
+        fmt::format("history is disabled: {}. Transactions are not affected. To reset the history, "
+                    "stop this node and empty the history directory",
                     opened.error().what));
     return std::nullopt;
   }
@@ -135,7 +136,7 @@ class Keeper::Worker {
     look_at_size();
   }
 
-  // --- with the lock
+  // The next four functions require mutex_.
 
   void has_come_to(Index entry, std::uint64_t at_ms) {
     waiting_.applied = std::max(waiting_.applied, entry);
@@ -149,19 +150,19 @@ class Keeper::Worker {
     if (!dropping_since_ms_) dropping_since_ms_ = at_ms;
     return false;
   }
-  // Its block counts as being as old as it is, so that it is found.
+  // Extends the block's time range to the start of the gap, so that searches find it.
   void add_gap(std::uint64_t from_ms, std::uint64_t to_ms, bool is_lost) {
     waiting_.others.add({Kind::gap, to_ms, gap_bytes(from_ms, is_lost)});
     waiting_.others.first_ms = std::min(waiting_.others.first_ms, from_ms);
   }
   void look_at_size() {
-    // The thread sleeps until there is something, and then until it is time to write.
+    // The worker sleeps until the first entry arrives, and then until the flush is due.
     const bool is_first = !std::exchange(has_news_, true);
     const bool is_much = waiting_.bytes() >= much_bytes && !std::exchange(is_much_, true);
     if (is_first || is_much) wake_.notify_one();
   }
 
-  // --- on the thread
+  // The remaining functions run on the worker thread.
 
   void run() {
     std::unique_lock lock(mutex_);
@@ -175,7 +176,7 @@ class Keeper::Worker {
       Waiting waiting = std::exchange(waiting_, {});
       waiting_.applied = waiting.applied;
       waiting_.applied_ms = waiting.applied_ms;
-      // One at a time, so that writing goes on.
+      // Run one search per iteration, so that searches cannot starve writes.
       std::optional<Question> question;
       if (!ends && !questions_.empty()) {
         question = std::move(questions_.front());
@@ -183,7 +184,8 @@ class Keeper::Worker {
       }
       has_news_ = is_much_ = false;
       lock.unlock();
-      // More commands of the last entry may follow. If they do not, it is kept again, which does no harm.
+      // The last log entry may have more commands. At worst it is stored again after a restart, which is
+      // harmless.
       if (!ends) waiting.applied = waiting.applied.prev();
       write(waiting, ends);
       if (question) answer(*question);
@@ -211,7 +213,7 @@ class Keeper::Worker {
     const bool works = done.ok();
     if (!works && std::exchange(works_, false))
       options_.warn(
-          fmt::format("the history cannot be written, and has gaps from now on: {}", done.error().what));
+          fmt::format("cannot write the history, so entries will be missing: {}", done.error().what));
     if (works) works_ = true;
     if (works) return;
     const std::lock_guard lock(mutex_);
@@ -239,7 +241,7 @@ class Keeper::Worker {
         return false;
       };
       const auto read = files->read_back(span.since_ms, span.until_ms, look);
-      if (!read) options_.warn(fmt::format("the history cannot be read: {}", read.error().what));
+      if (!read) options_.warn(fmt::format("cannot read the history: {}", read.error().what));
     }
     search.move_to(found);
     tell(question.done, std::move(found));
@@ -259,15 +261,15 @@ class Keeper::Worker {
   const Options options_;
   const std::unique_ptr<storage::Disk> disk_;
   services::Loop& loop_;
-  // What was kept before this process began: the log tells it again.
+  // The log indexes stored before this process started. Replayed entries up to them are skipped.
   Index commits_kept_;
   Index others_kept_;
-  // The thread's own.
+  // Used only by the worker thread.
   std::optional<Files> commits_;
   std::optional<Files> others_;
   bool works_ = true;
 
-  std::mutex mutex_;  // guards the rest
+  std::mutex mutex_;  // guards the members below
   std::condition_variable wake_;
   Waiting waiting_;
   std::deque<Question> questions_;
@@ -287,7 +289,7 @@ void Keeper::applied(Index entry, std::uint64_t at_ms, const machine::Command& c
                      std::string_view bytes) {
   const auto* const decide = std::get_if<machine::Decide>(&command);
   if (decide != nullptr && (decide->step || !decide->sagas.empty())) {
-    // Sagas are kept when they have ended.
+    // Omit the sagas, which get their own entries when they finish.
     const txn::Decide& core = *decide;
     worker_->committed(entry, {Kind::command, at_ms, machine::encode(machine::Decide{core, decide->name})});
   } else if (decide != nullptr) {

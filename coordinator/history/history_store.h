@@ -1,7 +1,7 @@
-// Keeps the history of a node on its disk, on a thread of its own (`vow-history`), and searches it.
+// Stores and searches a node's history on a dedicated thread (`vow-history`).
 //
-// What it is told waits in memory for a moment, so that much is written together. If the disk cannot take it, it is lost, and
-// searches say when.
+// Entries are buffered briefly and written in batches. Entries that cannot be written are dropped, and
+// searches report the gap.
 #pragma once
 
 #include <chrono>
@@ -20,16 +20,17 @@ namespace vow::history {
 class Keeper final : public services::History {
  public:
   struct Options {
-    std::uint64_t bytes_max = 1u << 30;  // commits may take half of it
+    std::uint64_t bytes_max = 1u << 30;  // commits may use half
     std::uint64_t keep_ms = 30ull * 24 * 3'600 * 1'000;
     std::chrono::milliseconds write_after{1'000};
+    // A search that exceeds this time returns partial results.
     std::chrono::milliseconds search_max{
-        2'000};  // a longer search is answered with what it has found by then
+        2'000};
     std::function<void(const std::string&)> warn = [](const std::string&) {};
   };
-  // Answers on `loop`. `disk` and `loop` must outlive it.
+  // Search callbacks run on `loop`, which must outlive the store.
   Keeper(Options options, std::unique_ptr<storage::Disk> disk, services::Loop& loop);
-  // Writes what it has been told.
+  // Flushes the buffered entries.
   ~Keeper() override;
 
   void applied(Index entry, std::uint64_t at_ms, const machine::Command& command,

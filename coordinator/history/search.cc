@@ -10,9 +10,9 @@
 namespace vow::history {
 namespace {
 
-// Clocks of leaders differ a little.
+// The clocks of leaders differ slightly.
 constexpr std::uint64_t tolerance_ms = 60'000;
-// Of entries that fit, for one answer.
+// Limit on the size of the matching entries from one series.
 constexpr std::size_t found_bytes_max = 4u << 20;
 
 template <class T>
@@ -108,7 +108,7 @@ Search::Span Search::begin(Series series) {
                                             : static_cast<std::uint64_t>(about_.until_ms)};
   if (xid_) {
     span_.since_ms = std::max(span_.since_ms, xid_->begin_ms - std::min(xid_->begin_ms, tolerance_ms));
-    // Nothing is committed after its deadline.
+    // A transaction cannot commit after its deadline.
     if (series == Series::commits)
       span_.until_ms = std::min(span_.until_ms, xid_->deadline_ms() + tolerance_ms);
   }
@@ -156,7 +156,7 @@ bool Search::fits(const wire::TransactionShown& transaction) const {
                      [&](const wire::BranchShown& each) { return each.resource == about_.resource; });
 }
 
-// An attempt is of interest by itself only to those who look for what was said.
+// A step attempt matches by itself only in a search by id or by text.
 bool Search::fits(const wire::SagaShown& saga) const {
   if (about_.__isset.id && saga.saga != about_.id) return false;
   const bool is_attempt = saga.steps.empty();

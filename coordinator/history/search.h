@@ -1,5 +1,5 @@
-// Which entries of the history fit a question, and how what several of them, or several nodes, say of one transaction or saga
-// becomes one. PURE.
+// Filters history entries, and merges the entries for one transaction or saga, possibly from several nodes.
+// Performs no I/O.
 #pragma once
 
 #include <cstddef>
@@ -14,13 +14,13 @@
 
 namespace vow::history {
 
-// What has ended, by its id, without order.
+// Search results, merged by id.
 class Merged {
  public:
   void add(wire::TransactionShown transaction);
   void add(wire::SagaShown saga);
   [[nodiscard]] std::size_t size() const { return transactions_.size() + sagas_.size(); }
-  // The latest first, at most so many of both together.
+  // Moves out the newest `limit` transactions and sagas, newest first.
   void move_to(wire::History& history, std::size_t limit);
 
  private:
@@ -32,15 +32,16 @@ class Search {
  public:
   explicit Search(wire::SearchHistory about);
 
-  // Commits are kept apart from everything else, since there are so many more of them.
+  // Commits are stored separately because they far outnumber all other entries.
   enum class Series : std::uint8_t { commits, others };
-  // What is to be looked at of a series; nothing, if it begins after its end.
+  // The time range to scan in a series. It is empty if since_ms > until_ms.
   struct Span {
     std::uint64_t since_ms = 0;
     std::uint64_t until_ms = 0;
   };
   [[nodiscard]] Span begin(Series series);
-  // The latest entries come first. False: enough was found in this series; reached_ms() says how far it has looked.
+  // Scans a block, newest entry first. Returns false once this series has yielded enough results;
+  // reached_ms() then gives the time at which the scan stopped.
   [[nodiscard]] bool look_at(std::string_view entries);
   [[nodiscard]] std::uint64_t reached_ms() const { return reached_ms_; }
   void move_to(wire::History& history);
@@ -52,10 +53,10 @@ class Search {
 
   const wire::SearchHistory about_;
   std::optional<txn::Xid> xid_;
-  std::string xid_bytes_;  // as entries have it
+  std::string xid_bytes_;  // the xid as encoded in entries
   Span span_;
-  std::size_t found_before_ = 0;  // in other series
-  std::size_t bytes_ = 0;         // of what was found in this one
+  std::size_t found_before_ = 0;  // results from earlier series
+  std::size_t bytes_ = 0;         // size of the results from this series
   std::uint64_t reached_ms_ = 0;
   Merged found_;
   std::vector<wire::Gap> gaps_;

@@ -49,7 +49,7 @@ TEST_F(HistoryEntries, PreserveRollbacks) {
     vary("xid", ended.xid);
     vary("at_ms", ended.at_ms);
     vary("name", ended.name);
-    vary("why", ended.why);
+    vary("message", ended.why);
     ended.branches.resize(i % 7);
     std::size_t state = 0;
     for (txn::OpenBranch& branch : ended.branches) {
@@ -70,10 +70,10 @@ TEST_F(HistoryEntries, PreserveAttempts) {
     vary("id", id);
     vary("name", saga.name);
     vary("step", attempt.step);
-    vary("undoes", attempt.undoes);
+    vary("compensation", attempt.undoes);
     vary("took_ms", attempt.took_ms);
     vary("came_to", attempt.came_to);
-    vary("text", attempt.text);
+    vary("error", attempt.text);
     attempt.nth = i;
     attempt.at_ms = 7;
     saga.saga = to_string(id);
@@ -98,7 +98,7 @@ TEST_F(HistoryEntries, PreserveFinishedSagas) {
   }
   EXPECT_EQ(final_states.size(), 3u);
   // A saga moves the output of an admin action into the step, and a finished saga accepts no more steps.
-  EXPECT_THAT(printer_.constant_fields(), ::testing::IsSubsetOf({"sagas::Act.output", "sagas::Saga.open"}));
+  EXPECT_THAT(printer_.constant_fields(), ::testing::IsSubsetOf({"sagas::AdminAction.output", "sagas::Saga.open"}));
 }
 
 }  // namespace

@@ -38,7 +38,7 @@ class HistoryFiles : public ::testing::Test {
   vow::testing::FaultyDisk disk_{Random(1)};
 };
 
-TEST_F(HistoryFiles, AreReadFromTheirEnd) {
+TEST_F(HistoryFiles, ReadsNewestFirst) {
   Files files = open(1'000, 100);
   for (std::uint64_t nth = 1; nth <= 3; ++nth) append(files, nth, std::to_string(nth));
   EXPECT_THAT(read(files), ElementsAre("3", "2", "1"));
@@ -49,7 +49,7 @@ TEST_F(HistoryFiles, AreReadFromTheirEnd) {
   EXPECT_EQ(looked_at, 2u);
 }
 
-TEST_F(HistoryFiles, FindEachTimeInALargeFileThatGrowsAlsoAfterARestart) {
+TEST_F(HistoryFiles, FindsBlocksByTimeAcrossRestart) {
   const auto block = [](std::uint64_t nth) { return std::string(30'000, static_cast<char>('a' + nth)); };
   Files files = open();
   for (std::uint64_t last = 1; last <= 12; ++last) {
@@ -62,7 +62,7 @@ TEST_F(HistoryFiles, FindEachTimeInALargeFileThatGrowsAlsoAfterARestart) {
   }
 }
 
-TEST_F(HistoryFiles, GoOnWhereTheyEnded) {
+TEST_F(HistoryFiles, ResumesAfterCrash) {
   Files files = open();
   append(files, 5, "a");
   disk_.crash_process();
@@ -73,7 +73,7 @@ TEST_F(HistoryFiles, GoOnWhereTheyEnded) {
   EXPECT_THAT(read(open()), ElementsAre("b", "a"));
 }
 
-TEST_F(HistoryFiles, AreUsedUpToWhereTheyAreDamaged) {
+TEST_F(HistoryFiles, TruncatesAtCorruptBlock) {
   Files files = open();
   append(files, 1, "first");
   append(files, 2, "second");
@@ -84,10 +84,10 @@ TEST_F(HistoryFiles, AreUsedUpToWhereTheyAreDamaged) {
   append(files, 2, "again");
   EXPECT_THAT(read(open()), ElementsAre("again", "first"));
   disk_.flip_bit("commits-0000000001", 0);
-  EXPECT_THAT(read(open()), IsEmpty()) << "nothing of it can be read, and a new one begins";
+  EXPECT_THAT(read(open()), IsEmpty()) << "a file with a corrupt first block is discarded";
 }
 
-TEST_F(HistoryFiles, LoseTheirOldestWhenTheyAreTooLarge) {
+TEST_F(HistoryFiles, EnforcesSizeLimit) {
   Files files = open(500, 100);
   for (std::uint64_t nth = 1; nth <= 30; ++nth) append(files, nth, std::string(50, 'x'));
   EXPECT_LE(files.bytes(), 500u);
@@ -96,14 +96,14 @@ TEST_F(HistoryFiles, LoseTheirOldestWhenTheyAreTooLarge) {
   EXPECT_EQ(disk_.list()->size(), 5u);
 }
 
-TEST_F(HistoryFiles, LoseWhatIsTooOld) {
+TEST_F(HistoryFiles, RemovesExpiredFiles) {
   Files files = open(10'000, 100);
   for (std::uint64_t nth = 1; nth <= 10; ++nth) append(files, nth, std::string(50, 'x'));
   EXPECT_TRUE(files.remove_before(8 * minute).ok());
   EXPECT_EQ(files.first_ms(), 6 * minute) << "clocks of leaders may differ by a minute";
 }
 
-TEST_F(HistoryFiles, GoOnAfterTheDiskWasFull) {
+TEST_F(HistoryFiles, RecoversFromFullDisk) {
   Files files = open();
   append(files, 1, "a");
   disk_.set_full(true);

@@ -15,7 +15,7 @@ using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
-// One disk that outlives the keepers.
+// Lets successive stores use the same disk.
 class SharedDisk final : public storage::Disk {
  public:
   explicit SharedDisk(storage::Disk& on) : on_(on) {}
@@ -73,7 +73,7 @@ class HistoryKeeper : public ::testing::Test {
   std::unique_ptr<Keeper> keeper_;
 };
 
-TEST_F(HistoryKeeper, FindsWhatItWasToldAMomentAgo) {
+TEST_F(HistoryKeeper, FindsBufferedEntries) {
   commit(1);
   roll_back(2);
   const wire::History found = all();
@@ -82,7 +82,7 @@ TEST_F(HistoryKeeper, FindsWhatItWasToldAMomentAgo) {
   EXPECT_EQ(found.transactions[1].state, "committed");
 }
 
-TEST_F(HistoryKeeper, WhatTheLogTellsAgainChangesNothing) {
+TEST_F(HistoryKeeper, IgnoresReplayedEntries) {
   for (std::uint64_t entry = 1; entry <= 3; ++entry) commit(entry);
   restart();
   EXPECT_THAT(transactions(), ElementsAre(3, 2, 1));
@@ -95,10 +95,10 @@ TEST_F(HistoryKeeper, WhatTheLogTellsAgainChangesNothing) {
   EXPECT_THAT(transactions(), ElementsAre(4, 3, 2, 1));
 }
 
-TEST_F(HistoryKeeper, SaysHowFarItHasLookedBackIfItHasNoMoreTime) {
+TEST_F(HistoryKeeper, ReportsProgressOnSearchTimeout) {
   for (std::uint64_t entry = 1; entry <= 5; ++entry) {
     commit(entry);
-    restart({.search_max = std::chrono::milliseconds(0)});  // each is in a block of its own
+    restart({.search_max = std::chrono::milliseconds(0)});  // one block per entry
   }
   std::vector<std::uint32_t> found;
   wire::SearchHistory about;
@@ -111,10 +111,10 @@ TEST_F(HistoryKeeper, SaysHowFarItHasLookedBackIfItHasNoMoreTime) {
   EXPECT_THAT(found, ElementsAre(5, 4, 3, 2, 1));
 }
 
-TEST_F(HistoryKeeper, SaysWhatASnapshotHasSkipped) {
+TEST_F(HistoryKeeper, ReportsGapAfterSnapshot) {
   commit(1);
   keeper_->skipped_to(Index(1), began_ms + 1);
-  EXPECT_THAT(all().gaps, IsEmpty()) << "it has been told of all of it";
+  EXPECT_THAT(all().gaps, IsEmpty()) << "no entry was skipped";
   keeper_->skipped_to(Index(50), began_ms + 9'000);
   const auto gaps = all().gaps;
   ASSERT_THAT(gaps, SizeIs(1));
@@ -122,7 +122,7 @@ TEST_F(HistoryKeeper, SaysWhatASnapshotHasSkipped) {
   EXPECT_EQ(gaps[0].to_ms, began_ms + 9'000);
   restart();
   keeper_->skipped_to(Index(50), began_ms + 9'000);
-  EXPECT_THAT(all().gaps, SizeIs(1)) << "a restart from the same snapshot has skipped nothing more";
+  EXPECT_THAT(all().gaps, SizeIs(1)) << "a restart from the same snapshot adds no gap";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Transactions that ended one after the other.
+// Sample xids for history tests.
 #pragma once
 
 #include "coordinator/common/types/xid.h"

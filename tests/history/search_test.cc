@@ -38,7 +38,7 @@ class HistorySearch : public ::testing::Test {
     attempt.text = error;
     append(others_, {Kind::attempt, began_ms + sequence, bytes_of({xid_of(sequence), 0}, "trip", attempt)});
   }
-  // One that an operator has ended, if it is not done.
+  // Adds a saga that has completed, or else was forced.
   void saga_ended(std::uint32_t sequence, bool is_done) {
     sagas::Definition trip;
     trip.name = "trip";
@@ -52,7 +52,6 @@ class HistorySearch : public ::testing::Test {
             bytes_of(services::RecentSagas::Ended{{{xid_of(sequence), 0}, std::move(saga)}, at_ms})});
   }
 
-  // What is found, as the numbers of transactions and sagas.
   wire::History find(const wire::SearchHistory& about) {
     Search search(about);
     for (const auto& [series, entries] :
@@ -79,13 +78,13 @@ class HistorySearch : public ::testing::Test {
   std::string others_;
 };
 
-TEST_F(HistorySearch, FindsByWhatPeopleRemember) {
+TEST_F(HistorySearch, FiltersByEachField) {
   committed(1, "order", "stock");
   committed(2, "refund", "money");
   rolled_back(3, "order", "out of stock");
   saga_ended(4, false);
   const auto all = [](wire::SearchHistory&) {};
-  EXPECT_THAT(found_by(all), ElementsAre(3, 2, 1, 4)) << "the latest first";
+  EXPECT_THAT(found_by(all), ElementsAre(3, 2, 1, 4)) << "newest first";
   EXPECT_THAT(found_by([](auto& about) { about.__set_state("forced"); }), ElementsAre(4));
   EXPECT_THAT(found_by([](auto& about) { about.__set_name("order"); }), ElementsAre(3, 1));
   EXPECT_THAT(found_by([](auto& about) { about.__set_name("orde"); }), IsEmpty());
@@ -96,7 +95,7 @@ TEST_F(HistorySearch, FindsByWhatPeopleRemember) {
   EXPECT_THAT(found_by([](auto& about) { about.__set_text("out of"); }), ElementsAre(3));
   EXPECT_THAT(found_by([](auto& about) { about.__set_kind(wire::Kind::saga); }), ElementsAre(4));
   EXPECT_THAT(found_by([](auto& about) { about.__set_id(to_string(xid_of(2))); }), ElementsAre(2));
-  EXPECT_THAT(found_by([](auto& about) { about.limit = 2; }), ElementsAre(3, 4)) << "of both together";
+  EXPECT_THAT(found_by([](auto& about) { about.limit = 2; }), ElementsAre(3, 4)) << "the limit covers both kinds";
   EXPECT_THAT(found_by([](auto& about) {
                 about.since_ms = began_ms + 2;
                 about.until_ms = began_ms + 3;
@@ -104,7 +103,7 @@ TEST_F(HistorySearch, FindsByWhatPeopleRemember) {
               ElementsAre(3, 2));
 }
 
-TEST_F(HistorySearch, AForcedBranchBelongsToItsTransaction) {
+TEST_F(HistorySearch, MergesForcedBranchIntoTransaction) {
   committed(1, "order", "stock");
   append(others_, {Kind::command, began_ms + 5,
                    machine::encode(txn::Force{began_ms + 5, xid_of(1), *txn::BranchName::from("a"), true,
@@ -120,23 +119,23 @@ TEST_F(HistorySearch, AForcedBranchBelongsToItsTransaction) {
   EXPECT_THAT(found_by([](auto& by) { by.__set_state("forced"); }), ElementsAre(1));
 }
 
-TEST_F(HistorySearch, AttemptsAreShownWithTheirSaga) {
-  attempted(1, "no room");
+TEST_F(HistorySearch, MergesAttemptsIntoSaga) {
+  attempted(1, "sold out");
   saga_ended(1, true);
   attempted(2, "timed out");
-  EXPECT_THAT(found_by([](wire::SearchHistory&) {}), ElementsAre(1)) << "an attempt alone is no end";
+  EXPECT_THAT(found_by([](wire::SearchHistory&) {}), ElementsAre(1)) << "an attempt alone is not a result";
   EXPECT_THAT(found_by([](auto& about) { about.__set_text("timed out"); }), ElementsAre(2));
   wire::SearchHistory about;
   about.__set_id(to_string(xid_of(1)));
   const wire::History found = find(about);
   ASSERT_EQ(found.sagas.size(), 1u);
-  EXPECT_EQ(found.sagas[0].state, "done");
+  EXPECT_EQ(found.sagas[0].state, "completed");
   ASSERT_EQ(found.sagas[0].attempts.size(), 1u);
-  EXPECT_EQ(found.sagas[0].attempts[0].text, "no room");
+  EXPECT_EQ(found.sagas[0].attempts[0].text, "sold out");
 }
 
-TEST_F(HistorySearch, WhatSeveralNodesSayIsSaidOnce) {
-  attempted(1, "no room");
+TEST_F(HistorySearch, DeduplicatesResultsFromSeveralNodes) {
+  attempted(1, "sold out");
   saga_ended(1, true);
   committed(2, "order", "stock");
   Merged merged;

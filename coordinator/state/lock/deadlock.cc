@@ -1,8 +1,9 @@
-// Finds out whether a request would wait for its own caller.
+// Deadlock detection for lock requests.
 //
-// A request that waits is granted only after all present holders of its lock have released it. A holder does not release
-// while its caller waits for another lock. So the search goes from a lock to its holders, and on to the locks that they
-// wait for. One process has many threads, so two requests have the same caller only if they say so.
+// A waiting request is granted only after all current holders release the lock, and a holder does not release
+// while its caller waits for another lock. The search therefore follows edges from a lock to its holders, and
+// from a holder to the locks that its caller waits for. A process has many threads, so two requests have the
+// same caller only if they declare it, through held_request_ids or a common transaction.
 #include <algorithm>
 #include <deque>
 
@@ -12,7 +13,7 @@
 namespace vow::locks {
 namespace {
 
-// No request may keep a node busy. A deadlock that is not found ends when somebody stops waiting.
+// Bounds the work per request. An undetected deadlock lasts until one of the callers times out.
 constexpr std::size_t steps_max = 2'000;
 
 bool is_holding(const Acquire& caller, const Entry& holder) {

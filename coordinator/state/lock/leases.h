@@ -1,14 +1,14 @@
-// When each lease expires, by one leader's clock. PURE: the time comes from outside.
+// Tracks lease expiry by the leader's clock. The caller supplies the time.
 //
-// No two may hold a lock at once, although clocks differ and leaders change:
-//   - A process counts its lease from when it *sent* the last renewal that was answered, by its own clock. When that time
-//     is up, it takes its locks for lost.
-//   - The leader counts from when it *answered*, and adds a tenth, since clocks do not run equally fast.
-//   - It answers only when a majority has confirmed, after the renewal arrived, that it still leads. So the next leader
-//     had not begun when the renewal was sent.
-//   - A new leader gives each lease its whole time, from when it began to lead.
-//   - A lease ends by a record, which counts only in the term of the leader that found it expired. From that moment on
-//     this leader does not renew it.
+// These rules preserve mutual exclusion despite clock drift and leader changes:
+//   - A process measures its lease, by its own clock, from when it *sent* the last acknowledged renewal.
+//     When the TTL has elapsed, it considers its locks lost.
+//   - The leader measures from when it *responded*, and adds 10% for differences in clock rate.
+//   - The leader responds only after a majority has confirmed its leadership since the renewal arrived.
+//     The next leader had therefore not started when the renewal was sent.
+//   - A new leader restarts every lease with its full TTL.
+//   - A lease expires through an EndLease command, which applies only in the term of the leader that
+//     detected the expiry. That leader rejects renewals from the time of detection.
 #pragma once
 
 #include <cstdint>
@@ -21,20 +21,20 @@
 
 namespace vow::locks {
 
-// How long a leader waits until a process with this lease must have noticed that it is not renewed.
+// Returns the time after which the holder must have noticed that its lease was not renewed.
 [[nodiscard]] constexpr std::uint64_t with_margin(std::uint32_t ttl_ms) { return ttl_ms + ttl_ms / 10; }
 
 class Leases {
  public:
-  // Every lease of `locks` gets its whole time.
+  // Starts every lease in `locks` with its full TTL.
   Leases(const Locks& locks, std::uint64_t now_ms);
 
   void opened(const Lease& lease, std::uint64_t now_ms);
-  // Returns whether the lease was running.
+  // Stops tracking the lease. Returns whether it was tracked.
   bool ended(LeaseId lease);
-  // False: the lease has expired.
+  // Returns false if the lease has expired.
   [[nodiscard]] bool renew(const Lease& lease, std::uint64_t now_ms);
-  // Returns each lease once.
+  // Removes and returns the expired leases.
   [[nodiscard]] std::vector<LeaseId> take_expired(std::uint64_t now_ms);
 
  private:

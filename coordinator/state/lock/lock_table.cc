@@ -9,7 +9,7 @@ namespace {
 
 using Kind = Effect::Kind;
 
-// Whether a request may hold the lock together with the one before it in the queue.
+// Returns whether a request can share the lock with its predecessor in the queue.
 bool joins(const Acquire& request, const Entry& before) {
   return request.shared && before.is_held() &&
          (before.shared || VOW_INJECTED_BUG(lock_shared_with_exclusive));
@@ -60,8 +60,8 @@ Effect Locks::apply(const Record& record, Term term) {
   return std::visit([this](const auto& each) { return take(each); }, record);
 }
 
-// The counter rises whatever clocks say. It also keeps up with the microseconds since 1970, so that a cell which is founded
-// anew begins above the tokens that databases have seen of the old one.
+// The counter increases regardless of clocks. It is also at least the time in microseconds since the epoch,
+// so that a newly bootstrapped cluster issues higher tokens than those that databases saw from the old one.
 std::uint64_t Locks::draw(std::uint64_t stamp_ms) {
   return counter_ = std::max(counter_ + 1, stamp_ms * 1'000);
 }
@@ -141,7 +141,7 @@ void Locks::grant(const Queue& queue, Queue::const_iterator from, Effect& effect
     if (next.is_held() || (before != nullptr && !joins(next, *before))) return;
     effect.changed.push_back(next.request);
     waiting_with_locks_.erase({next.request.lease, next.request});
-    // Locks are granted in the order of places, so a place serves as a token.
+    // Locks are granted in order of position, so the position serves as the token.
     const std::uint64_t own =
         VOW_INJECTED_BUG(lock_token_is_of_lease) ? next.request.lease.value() : next.place;
     const std::uint64_t token = before == nullptr ? own : before->token;

@@ -1,18 +1,18 @@
-// Named locks, as every replica holds them. Only applied records change them. PURE.
+// The replicated table of named locks. Only applied commands change it.
 //
-//           Acquire             nobody is in the way           Release, EndLease
+//           Acquire             no conflict is ahead           Release, EndLease
 //   (none) ─────────▶ waiting ────────────────────────▶ held ─────────────────────▶ (none)
 //                        │                                                             ▲
 //                        └────────────────────── Release, EndLease ────────────────────┘
 //
-// A request comes last in the queue of its name. The first one holds the lock. If that one is shared, all behind it hold
-// the lock too, up to the first exclusive one.
+// A request joins the end of its lock's queue. The first request holds the lock. If it is shared, so do the
+// following requests up to the first exclusive one.
 //
-// What holds:
-//   - A holder has a higher token than all who held that name before. Those who share a lock have the same token.
-//   - A request takes effect once. If it is released before it has arrived, it never does.
+// Invariants:
+//   - A holder's token is higher than those of all earlier holders of the name. Shared holders have one token.
+//   - A request takes effect at most once, and not at all if its release arrives first.
 //   - Requests end with their lease, except for locks that a transaction holds.
-//   - A name that nobody holds takes no memory: all names draw their tokens from one counter.
+//   - A free lock uses no memory, because one counter provides the tokens for all names.
 #pragma once
 
 #include <cstdint>
@@ -31,9 +31,9 @@ namespace vow::locks {
 
 // A request in the queue of its lock.
 struct Entry : Acquire {
-  std::uint64_t place = 0;  // later requests have higher ones
-  std::uint64_t token = 0;  // 0: it waits
-  std::string revoked{};    // by whom and why; empty: it is not
+  std::uint64_t place = 0;  // increases with each request
+  std::uint64_t token = 0;  // the fencing token; 0 while waiting
+  std::string revoked{};    // empty unless revoked
 
   [[nodiscard]] bool is_held() const { return token != 0; }
   [[nodiscard]] bool is_held_by_transaction() const { return is_held() && transaction; }
@@ -46,33 +46,33 @@ struct Lease {
   UsedNumbers used{};
 };
 
-// What a record did.
+// The result of applying a command.
 struct Effect {
   enum class Kind : std::uint8_t {
-    nothing,   // it is a repetition, or came too late
-    done,      //
+    nothing,   // the command is a duplicate or obsolete
+    done,
     no_lease,  // the lease has ended, or was never opened
-    busy,      // the request would have to wait, and does not want to
+    busy,      // the lock is held, and the request does not wait
     deadlock,  // the request would wait for its own caller
   };
   Kind kind = Kind::nothing;
   LeaseId opened{};
-  std::vector<Request> changed{};    // these were granted, revoked or removed
-  std::vector<std::string> cycle{};  // deadlock: a holder of each of these locks waits for the next one
+  std::vector<Request> changed{};    // requests that were granted, revoked or removed
+  std::vector<std::string> cycle{};  // for deadlock: a holder of each lock waits for the next one
 };
 
 class Locks {
  public:
   using Entries = Pages<Entry, 16>;
-  using Queue = std::map<std::uint64_t, Entries::Slot>;  // by place
+  using Queue = std::map<std::uint64_t, Entries::Slot>;  // keyed by position
   using Queues = std::map<std::string, Queue, std::less<>>;
 
-  // `term` is that of the log entry which carries the record.
+  // `term` is the term of the command's log entry.
   Effect apply(const Record& record, Term term);
 
   [[nodiscard]] const Entry* find(const Request& request) const;
   [[nodiscard]] const Lease* find(LeaseId lease) const;
-  // The first of those who hold the lock; null if it is free.
+  // Returns the first holder of the lock, or null if it is free.
   [[nodiscard]] const Entry* holder_of(std::string_view name) const;
   [[nodiscard]] std::vector<Request> requests_of(const txn::Xid& transaction) const;
   [[nodiscard]] std::vector<std::uint64_t> revoked_of(LeaseId lease) const;
@@ -92,7 +92,7 @@ class Locks {
   };
   [[nodiscard]] Frozen freeze() { return {counter_, leases_.freeze(), entries_.freeze()}; }
   void restore_counter(std::uint64_t counter) { counter_ = counter; }
-  // False if it is there already.
+  // Returns false if the lease or request already exists.
   bool add(Lease lease);
   bool add(Entry entry);
 
@@ -104,22 +104,22 @@ class Locks {
   Effect take(const Revoke& revoke);
   [[nodiscard]] std::uint64_t draw(std::uint64_t stamp_ms);
   void remove(Request request, Effect& effect);
-  // Grants the lock to those from `from` on who have nobody in their way.
+  // Grants the lock to the waiters from `from` on, up to the first conflict.
   void grant(const Queue& queue, Queue::const_iterator from, Effect& effect);
-  // Empty if the request may wait.
+  // Returns the locks of the cycle that the request would close by waiting, or an empty list.
   [[nodiscard]] std::vector<std::string> cycle_of(const Acquire& acquire) const;
   [[nodiscard]] std::vector<const Entry*> awaited_by(const Entry& holder, std::size_t& steps_left) const;
 
-  std::uint64_t counter_ = 0;  // the last id of a lease, or place of a request
+  std::uint64_t counter_ = 0;  // the latest lease id or request position
   Pages<Lease, 16> leases_;
   Entries entries_;
 
-  // The rest follows from these.
+  // Indexes derived from the state above.
   std::map<LeaseId, Entries::Slot> by_lease_;
   std::map<LeaseId, std::map<std::uint64_t, Entries::Slot>> by_request_;
   Queues queues_;
   std::set<std::pair<txn::Xid, Request>> by_transaction_;
-  std::set<std::pair<LeaseId, Request>> waiting_with_locks_;  // their callers are holding others
+  std::set<std::pair<LeaseId, Request>> waiting_with_locks_;  // waiters whose callers hold other locks
   std::set<Request> revoked_;
   std::size_t held_ = 0;
 };

@@ -1,4 +1,4 @@
-// What is replicated of named locks.
+// The replicated commands of named locks.
 #pragma once
 
 #include <compare>
@@ -13,10 +13,10 @@
 
 namespace vow::locks {
 
-// A process holds its locks under a lease. No id is given twice, so a lease that has ended never comes back.
+// A process holds its locks under a lease. Ids are never reused, so a lease that has ended cannot return.
 using LeaseId = Number<struct LeaseKind>;
 
-// One request for one lock. The process numbers those of a lease from 1 on.
+// Identifies a lock request. A process numbers the requests of each lease from 1.
 struct Request {
   LeaseId lease;
   std::uint64_t number = 0;
@@ -26,14 +26,14 @@ struct Request {
 
 struct OpenLease {
   std::uint64_t stamp_ms = 0;
-  std::uint32_t ttl_ms = 0;  // it ends after so long without a renewal
-  std::string process;       // for people
+  std::uint32_t ttl_ms = 0;  // the lease expires after this time without a renewal
+  std::string process;       // for display
   bool operator==(const OpenLease&) const = default;
 };
 
 struct EndLease {
   LeaseId lease;
-  // The term of the leader that found it expired; a later leader may have renewed it. 0: its process has closed it.
+  // The term in which the lease expired; a later leader may have renewed it. 0 if the holder closed it.
   Term expired_in;
   bool operator==(const EndLease&) const = default;
 };
@@ -43,28 +43,28 @@ struct Acquire {
   Request request;
   std::string name;
   bool shared = false;
-  bool queues = true;  // false: it is granted at once or not at all
-  // Requests of the same lease whose locks the caller keeps while it waits for this one.
+  bool queues = true;  // if false, the request fails unless it can be granted immediately
+  // The requests of the same lease whose locks the caller holds while it waits.
   std::vector<std::uint64_t> holding{};
-  // Once it is granted, the lock belongs to this transaction and no longer to the lease.
+  // The transaction that owns the lock, in place of the lease, once it is granted.
   std::optional<txn::Xid> transaction{};
-  std::string owner{};  // for people
-  std::string note{};   // likewise
+  std::string owner{};  // for display
+  std::string note{};   // for display
   bool operator==(const Acquire&) const = default;
 };
 
-// Releases a lock, or withdraws the request if it waits. It may arrive before the request does.
+// Releases a lock or cancels a waiting request. It may arrive before the request.
 struct Release {
   Request request;
-  bool by_leader = false;  // nobody else can release what a transaction holds
+  bool by_leader = false;  // only the leader may release a lock that a transaction owns
   bool operator==(const Release&) const = default;
 };
 
-// An operator takes a lock from those who hold it under this token. They keep it until they can know that.
+// Revokes a lock from the holders of this token. They keep it until they must have learned of the revocation.
 struct Revoke {
   std::string name;
   std::uint64_t token = 0;
-  std::string reason;  // who and why
+  std::string reason;  // includes the operator's name
   bool operator==(const Revoke&) const = default;
 };
 

@@ -1,4 +1,4 @@
-// The numbers of a lease's requests that have arrived. A process counts up from 1, so they make few ranges.
+// The request ids that a lease has used. Ids are sequential, so they form few ranges.
 #pragma once
 
 #include <algorithm>
@@ -8,16 +8,16 @@
 namespace vow::locks {
 
 struct UsedNumbers {
-  // Beyond this the lowest gap counts as used. A request that comes so late is refused, which is safe.
+  // Beyond this limit the lowest gap is marked as used. A request that late is rejected, which is safe.
   static constexpr std::size_t ranges_max = 256;
 
   struct Range {
     std::uint64_t first = 0;
     std::uint64_t last = 0;
   };
-  std::vector<Range> ranges;  // ascending, with gaps between them
+  std::vector<Range> ranges;  // ascending and not adjacent
 
-  // False if it was used before.
+  // Returns false if the id is already in the set.
   bool use(std::uint64_t number) {
     auto at = std::ranges::lower_bound(ranges, number, {}, &Range::last);
     if (at != ranges.end() && at->first <= number) return false;

@@ -23,14 +23,15 @@ struct Decide : txn::Decide {
   bool operator==(const Decide&) const = default;
 };
 
-// The cell's identity. A cell that begins with several members has it in its first snapshot instead.
+// Sets the identity of the cluster. A cluster that starts with several members has it in its first snapshot
+// instead.
 struct Found {
   std::uint32_t cell = 0;
   std::uint32_t incarnation = 0;
   bool operator==(const Found&) const = default;
 };
 
-// Where a member can be reached.
+// Sets the advertised addresses of a member.
 struct Describe {
   NodeId node;
   MemberAddresses addresses;
@@ -47,7 +48,7 @@ using Command = std::variant<Decide, txn::Finish, txn::Advance, txn::Force, Foun
 [[nodiscard]] std::string encode(const Decide& decide);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.
 [[nodiscard]] std::optional<Command> decode(std::string_view bytes);
-// Returns whether the bytes encode a Describe, without decoding them.
+// Returns whether the bytes encode an UpdateMember, without decoding them.
 [[nodiscard]] bool is_describe(std::string_view bytes);
 
 }  // namespace vow::machine

@@ -9,7 +9,7 @@ namespace {
 
 Effect effect_if(bool done) { return done ? Effect::done : Effect::nothing; }
 
-// A sum, since each replica may have the records in other slots.
+// Sums the checksums, because replicas may store the records in different slots.
 std::uint64_t sum_of(const auto& records, Encoder& encoder) {
   std::uint64_t sum = 0;
   for (std::size_t slot = 0; slot < records.slots(); ++slot) {
@@ -27,7 +27,7 @@ Effect Machine::apply(storage::LogPosition at, const Command& command) {
     Machine& machine;
     storage::LogPosition at;
 
-    // A decision that is repeated begins nothing anew: the sagas may have ended since.
+    // A duplicate decision must not start its sagas again: they may have finished since.
     Effect operator()(const Decide& decide) const {
       using Taken = txn::Decisions::Taken;
       if (decide.step && machine.decisions_.would_take(decide.xid, at.term) == Taken::now &&

@@ -1,7 +1,6 @@
-// The replicated state of a cell: its identity, its members' addresses, all decisions, running sagas and locks. PURE.
+// The replicated state machine: cluster identity, member addresses, decisions, running sagas and locks.
 //
-// Every replica applies the same commands in the same order and comes to the same state; digest() says
-// whether they did.
+// All replicas apply the same commands in the same order and reach the same state, which digest() verifies.
 #pragma once
 
 #include <optional>
@@ -16,12 +15,11 @@
 
 namespace vow::machine {
 
-// What a command did, for whoever proposed it.
+// The result of a command, for its proposer.
 enum class Effect : std::uint8_t {
   done,
-  refused,  // a decision: the transaction is a step of a saga, which does not want it any more. It is rolled back
-  nothing,  // a decision of another term or cell, or a second one; a branch to force that is not on record; what a saga
-            // knew already
+  refused,  // a decision for an obsolete saga step; the transaction is rolled back
+  nothing,  // a duplicate, a decision of another term or cluster, or a command whose target does not exist
 };
 
 class Machine {
@@ -29,18 +27,18 @@ class Machine {
   explicit Machine(const txn::DecisionOptions& options = {}) : decisions_(options) {}
 
   Effect apply(storage::LogPosition at, const Command& command);
-  // All entries up to this one are applied, also those without a command.
+  // Records that all entries up to `position` are applied, including those without a command.
   void applied_to(storage::LogPosition at) { applied_ = at; }
 
   [[nodiscard]] const txn::Decisions& decisions() const { return decisions_; }
   [[nodiscard]] const sagas::Sagas& sagas() const { return sagas_; }
-  // The saga that the last command has ended. No part of the state.
+  // Returns the saga that the last command finished, if any. It is not part of the replicated state.
   [[nodiscard]] const std::optional<sagas::Sagas::Running>& ended() const { return ended_; }
   [[nodiscard]] const locks::Locks& locks() const { return locks_; }
-  // What the last record of locks did. No part of the state either.
+  // Returns the result of the last lock command. It is not part of the replicated state.
   [[nodiscard]] const locks::Effect& lock_effect() const { return lock_effect_; }
   [[nodiscard]] const Members& members() const { return members_; }
-  // The last entry whose effect the state holds.
+  // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
 
   [[nodiscard]] std::uint64_t digest() const;

@@ -1,4 +1,4 @@
-// Where the members of a cell can be reached.
+// The advertised addresses of the cluster's members.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +11,7 @@ namespace vow::machine {
 
 inline constexpr std::size_t max_member_name_bytes = 128;
 
-// An address that is not known is empty.
+// An unknown address is empty.
 struct MemberAddresses {
   std::string peer;
   std::string client;

@@ -1,7 +1,7 @@
-// Writes a cell's state to a snapshot in pieces, and reads it back. docs/formats/state.md lists the content.
+// Writes the replicated state to a snapshot in chunks, and reads it back (docs/formats/state.md).
 //
-// The writer reads a frozen view on another thread while the machine continues. Taking the view costs the
-// loop one pointer for each page of decisions, however many decisions there are.
+// The writer reads a frozen view on another thread while the machine keeps applying commands. Freezing costs
+// the event loop one pointer per page of decisions.
 #pragma once
 
 #include <array>

@@ -22,14 +22,14 @@ bool is_name(std::string_view text) {
   return !text.empty() && text.size() <= name_max && std::all_of(text.begin(), text.end(), fits);
 }
 
-// "hotels/book": a resource and the name of its step.
+// Matches a resource and a step name, such as "hotels/book".
 bool is_of_service(std::string_view call) {
   const std::size_t slash = call.find('/');
   return slash != std::string_view::npos && slash > 0 && slash <= name_max &&
          is_name(call.substr(slash + 1)) && is_printable(call);
 }
 
-// "POST http://flights/book"
+// Matches an HTTP method and URL, such as "POST http://flights/book".
 bool is_request(std::string_view call) {
   const std::size_t space = std::min(call.find(' '), call.size());
   const std::string_view method = call.substr(0, space);
@@ -39,50 +39,49 @@ bool is_request(std::string_view call) {
          (url.starts_with("http://") || url.starts_with("https://")) && is_printable(url);
 }
 
-// What is wrong with whom the step calls; empty: nothing.
+// Returns the error in the step's call or compensation, or an empty string.
 std::string wrong_call(const Step& step) {
-  if (step.call.empty()) return fmt::format("step {} does not say whom to call", quoted(step.name));
+  if (step.call.empty()) return fmt::format("step {} has no \"call\"", quoted(step.name));
   for (const std::string& call : {step.call, step.compensate.value_or("")}) {
     if (!call.empty() && !is_request(call) && !is_of_service(call))
       return fmt::format(
-          "step {} calls {}, which is neither a service's step, such as \"hotels/book\", nor a request, such "
-          "as "
-          "\"POST http://hotels/book\"",
+          "step {} has an invalid call {}: expected a service step such as \"hotels/book\" or an HTTP "
+          "request such as \"POST http://hotels/book\"",
           quoted(step.name), quoted(call));
   }
   if (is_by_http(step.call) && !step.compensate.value_or("").empty() && !is_by_http(*step.compensate))
-    return fmt::format("step {} is a request by HTTP, so its compensation has to be one too, and not {}",
+    return fmt::format("step {} is an HTTP request, so its compensation must be one too, not {}",
                        quoted(step.name), quoted(*step.compensate));
   if (!is_by_http(step.call) && !step.compensate.value_or("").empty() && step.compensate != step.call)
     return fmt::format(
-        "step {} names a compensation, and needs none: {} is undone by the function that its service has "
-        "registered with it. Only \"none\" may be said: the step has no effect",
+        "step {} cannot specify a compensation: {} is compensated by the function that its service "
+        "registered. Only \"none\" is allowed, for a step without effect",
         quoted(step.name), quoted(step.call));
   return {};
 }
 
-// Whether each step by itself is sound. The order of steps can be looked at only if the places in it exist.
+// Validates each step by itself. Returns whether all dependency indexes are valid, which sorting requires.
 bool check_each(const std::vector<Step>& steps, std::vector<std::string>& mistakes) {
   bool places_exist = true;
   std::set<std::string_view> names;
   for (const Step& step : steps) {
     if (!is_name(step.name))
-      mistakes.push_back(fmt::format("the name of step {} is not 1 to {} letters, digits, '-' and '_'",
+      mistakes.push_back(fmt::format("invalid step name {}: expected 1 to {} letters, digits, '-' or '_'",
                                      quoted(step.name), name_max));
     if (!names.insert(step.name).second)
-      mistakes.push_back(fmt::format("two steps are called {}", quoted(step.name)));
+      mistakes.push_back(fmt::format("duplicate step name {}", quoted(step.name)));
     if (std::string wrong = wrong_call(step); !wrong.empty()) mistakes.push_back(std::move(wrong));
     const Retry& retry = step.retry;
     if (retry.attempts == 0 || retry.first_pause_ms == 0 || retry.longest_pause_ms < retry.first_pause_ms ||
         retry.longest_pause_ms > pause_ms_max)
       mistakes.push_back(fmt::format(
-          "the retry of step {} needs at least one attempt, and pauses between 1 ms and a day, of "
-          "which the longest is no shorter than the first",
+          "step {} has an invalid retry policy: expected at least one attempt, and backoffs from 1 ms to "
+          "1 day with the maximum no less than the initial one",
           quoted(step.name)));
     for (const std::size_t place : step.after) {
       if (place >= steps.size()) {
         mistakes.push_back(
-            fmt::format("step {} waits for a step that is not in the list", quoted(step.name)));
+            fmt::format("step {} depends on an unknown step", quoted(step.name)));
         places_exist = false;
       }
     }
@@ -90,7 +89,7 @@ bool check_each(const std::vector<Step>& steps, std::vector<std::string>& mistak
   return places_exist;
 }
 
-// For each step, whether it is behind `one`, also by way of others. The steps are in order.
+// Returns, for each step, whether it depends on `target` transitively. The steps must be sorted.
 std::vector<bool> behind(const std::vector<Step>& steps, std::size_t one) {
   std::vector<bool> is_behind(steps.size());
   for (std::size_t i = one + 1; i < steps.size(); ++i) {
@@ -101,7 +100,7 @@ std::vector<bool> behind(const std::vector<Step>& steps, std::size_t one) {
   return is_behind;
 }
 
-// What is before the pivot can be undone; from the pivot on, nothing is.
+// Checks that exactly the steps before the pivot have a compensation.
 void check_pivot(std::vector<Step>& steps, std::vector<std::string>& mistakes) {
   const auto pivot = std::find_if(steps.begin(), steps.end(), [](const Step& each) { return each.is_pivot; });
   const bool has_pivot = pivot != steps.end();
@@ -113,22 +112,22 @@ void check_pivot(std::vector<Step>& steps, std::vector<std::string>& mistakes) {
     Step& step = steps[i];
     if (is_before[i] && !step.compensate && !is_by_http(step.call)) step.compensate = step.call;
     if (i != at && step.is_pivot) {
-      mistakes.push_back(fmt::format("{} and {} are both pivots, and a saga has one at most",
+      mistakes.push_back(fmt::format("{} and {} are both pivots, but at most one is allowed",
                                      quoted(pivot->name), quoted(step.name)));
     } else if (i != at && !is_before[i] && !is_behind[i]) {
       mistakes.push_back(
-          fmt::format("step {} is neither before nor after the pivot {}, so nobody could say whether it "
-                      "may be undone: order them by \"after\"",
+          fmt::format("step {} is neither before nor after the pivot {}, so it is ambiguous whether it "
+                      "can be compensated: order them with \"after\"",
                       quoted(step.name), quoted(pivot->name)));
     } else if (is_before[i] && !step.compensate) {
       mistakes.push_back(
-          fmt::format("step {} does not say how it is undone: name its compensation, or say \"none\" if it "
+          fmt::format("step {} has no compensation: set \"compensate\", or use \"none\" if it "
                       "has no effect",
                       quoted(step.name)));
     } else if (!is_before[i] && step.compensate) {
       mistakes.push_back(
-          fmt::format("step {} has a compensation that would never run: from the pivot on, "
-                      "nothing is undone",
+          fmt::format("step {} has a compensation that would never run: the pivot and "
+                      "later steps are not compensated",
                       quoted(step.name)));
     }
   }
@@ -139,7 +138,7 @@ void check_pivot(std::vector<Step>& steps, std::vector<std::string>& mistakes) {
 bool is_by_http(std::string_view call) { return call.find("://") != std::string_view::npos; }
 
 std::size_t Definition::bytes() const {
-  constexpr std::size_t of_each_step = 64;  // what is no text
+  constexpr std::size_t of_each_step = 64;  // allowance for the fixed-size fields
   std::size_t bytes = name.size() + input.size();
   for (const Step& step : steps)
     bytes += step.name.size() + step.call.size() + step.input.size() + step.compensate.value_or("").size() +
@@ -157,9 +156,9 @@ std::vector<bool> steps_before(const std::vector<Step>& steps, std::size_t one) 
 }
 
 bool put_in_order(std::vector<Step>& steps) {
-  std::vector<std::size_t> order;                              // their places until now
-  std::vector<std::size_t> place(steps.size(), steps.size());  // their places from now on
-  // In each round those steps are placed whose predecessors are. A round that places none has met a circle.
+  std::vector<std::size_t> order;                              // old indexes, in the new order
+  std::vector<std::size_t> place(steps.size(), steps.size());  // new index of each step
+  // Each round places the steps whose dependencies are placed. A round without progress means a cycle.
   while (order.size() < steps.size()) {
     const std::size_t before = order.size();
     for (std::size_t i = 0; i < steps.size(); ++i) {
@@ -186,20 +185,20 @@ std::vector<std::string> check(Definition& definition) {
   std::vector<std::string> mistakes;
   std::vector<Step>& steps = definition.steps;
   if (!is_name(definition.name))
-    mistakes.push_back(fmt::format("the name {} is not 1 to {} letters, digits, '-' and '_'",
+    mistakes.push_back(fmt::format("invalid saga name {}: expected 1 to {} letters, digits, '-' or '_'",
                                    quoted(definition.name), name_max));
-  if (steps.empty() && definition.owner == 0) mistakes.emplace_back("there are no steps");
+  if (steps.empty() && definition.owner == 0) mistakes.emplace_back("the saga has no steps");
   if (!steps.empty() && definition.owner != 0)
-    mistakes.emplace_back("a saga whose steps a program adds begins without any");
+    mistakes.emplace_back("a saga with an owner must start without steps");
   if (steps.size() > steps_max) {
-    mistakes.push_back(fmt::format("there are {} steps, and {} are allowed", steps.size(), steps_max));
+    mistakes.push_back(fmt::format("the saga has {} steps, but the limit is {}", steps.size(), steps_max));
     return mistakes;
   }
   if (!check_each(steps, mistakes)) return mistakes;
   if (put_in_order(steps)) {
     check_pivot(steps, mistakes);
   } else {
-    mistakes.emplace_back("some steps wait for each other in a circle, so none of them could begin");
+    mistakes.emplace_back("the step dependencies form a cycle");
   }
   return mistakes;
 }

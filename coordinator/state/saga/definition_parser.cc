@@ -18,7 +18,7 @@ namespace {
 using json::Array, json::Object;
 using Var = json::Value;
 
-// The members of one object. Each is taken once; what is left over is a mistake.
+// Reads the members of a JSON object. The destructor reports members that were not read as errors.
 class Members {
  public:
   Members(const Poco::JSON::Object& from, std::string place, std::vector<std::string>& mistakes)
@@ -32,30 +32,30 @@ class Members {
   Members(const Members&) = delete;
   Members& operator=(const Members&) = delete;
 
-  // None if it is not there, or null.
+  // Returns nullopt if the member is absent or null.
   std::optional<Var> take(const std::string& name) {
     known_.push_back(name);
     const Var value = from_.get(name);
     return value.isEmpty() ? std::nullopt : std::optional(value);
   }
-  // `what` is expected, as a message says it.
+  // `expected` describes the type for the error message.
   template <class Type>
   std::optional<Type> take_as(const std::string& name, std::string_view what) {
     const std::optional<Var> value = take(name);
     if (!value) return std::nullopt;
     if (value->type() == typeid(Type)) return value->template extract<Type>();
-    wrong(fmt::format("\"{}\" is not {}", name, what));
+    wrong(fmt::format("\"{}\" must be {}", name, what));
     return std::nullopt;
   }
-  std::optional<std::string> text(const std::string& name) { return take_as<std::string>(name, "a text"); }
+  std::optional<std::string> text(const std::string& name) { return take_as<std::string>(name, "a string"); }
   std::optional<std::uint64_t> duration_ms(const std::string& name) {
     const std::optional<std::string> given = text(name);
     const std::optional<std::uint64_t> ms = given ? parse_duration_ms(*given) : std::nullopt;
     if (given && !ms)
-      wrong(fmt::format("\"{}\" is {}, and no time such as \"500ms\" or \"10m\"", name, quoted(*given)));
+      wrong(fmt::format("\"{}\" is {}, but must be a duration such as \"500ms\" or \"10m\"", name, quoted(*given)));
     return ms;
   }
-  // As JSON; empty if there is none.
+  // Returns the member as JSON, or an empty string if it is absent.
   std::string value(const std::string& name) {
     const std::optional<Var> given = take(name);
     return given ? json::print(*given) : std::string();
@@ -73,16 +73,16 @@ class Members {
 
 struct Written {
   Step step;
-  std::optional<std::vector<std::string>> after;  // names
+  std::optional<std::vector<std::string>> after;  // step names
 };
 
 Retry read_retry(const Poco::JSON::Object& from, const std::string& place,
                  std::vector<std::string>& mistakes) {
   Members members(from, place, mistakes);
   Retry retry;
-  if (const auto attempts = members.take("attempts")) {
+  if (const auto attempts = members.take("max_attempts")) {
     const auto number = parse_number(attempts->isInteger() ? attempts->convert<std::string>() : "");
-    if (!number || *number == 0 || *number > 1'000'000) members.wrong("\"attempts\" is no number from 1 on");
+    if (!number || *number == 0 || *number > 1'000'000) members.wrong("\"max_attempts\" must be an integer from 1 to 1000000");
     retry.attempts = static_cast<std::uint32_t>(number.value_or(retry.attempts));
   }
   retry.first_pause_ms = members.duration_ms("first_pause").value_or(retry.first_pause_ms);
@@ -116,7 +116,7 @@ Written read_step(const Poco::JSON::Object& from, std::size_t nth, std::vector<s
       if (each.isString()) {
         written.after->push_back(each.extract<std::string>());
       } else {
-        members.wrong("\"after\" is not a list of names");
+        members.wrong("\"after\" must be a list of names");
       }
     }
   }
@@ -160,13 +160,13 @@ Result<Definition, std::vector<std::string>> read_list(const Poco::JSON::Object&
     std::vector<Written> written;
     if (const auto steps = members.take_as<Array>("steps", "a list")) {
       if ((*steps)->size() > steps_max)
-        members.wrong(fmt::format("there are {} steps, and {} are allowed", (*steps)->size(), steps_max));
+        members.wrong(fmt::format("the saga has {} steps, but the limit is {}", (*steps)->size(), steps_max));
       for (const Var& each : **steps) {
         if (written.size() == steps_max) break;
         if (each.type() == typeid(Object)) {
           written.push_back(read_step(*each.extract<Object>(), written.size(), mistakes));
         } else {
-          members.wrong("\"steps\" is not a list of objects");
+          members.wrong("\"steps\" must be a list of objects");
         }
       }
     }
@@ -179,7 +179,7 @@ Result<Definition, std::vector<std::string>> read_list(const Poco::JSON::Object&
     }
   }
   if (const std::size_t bytes = list.bytes(); bytes > list_bytes_max)
-    mistakes.push_back(fmt::format("the saga has {} bytes, and {} are allowed: pass large data by reference",
+    mistakes.push_back(fmt::format("the saga has {} bytes, but the limit is {}: pass large data by reference",
                                    bytes, list_bytes_max));
   if (!mistakes.empty()) return Failure{std::move(mistakes)};
   return list;

@@ -1,4 +1,4 @@
-// A saga as its caller writes it: a list of steps in JSON.
+// Parses a saga definition from JSON:
 //
 //   { "name": "trip", "timeout": "10m", "input": {"city": "Oslo"},
 //     "steps": [
@@ -7,9 +7,9 @@
 //       { "name": "pay", "call": "payments/charge", "input": {"amount": "$.steps.hotel.price"}, "pivot": true },
 //       { "name": "mail", "call": "mailer/send" } ] }
 //
-// A step waits for the one before it. "after" names others in its place; none: []. A step of a service with the SDK, such as
-// hotels/book, is undone by the function that the service has registered with it. "compensate": "none" says that a step has
-// no effect.
+// A step depends on the previous one unless "after" lists other dependencies; [] means none. An SDK step such
+// as hotels/book is compensated by the function that its service registered. "compensate": "none" declares
+// that a step has no effect.
 #pragma once
 
 #include <string>
@@ -22,11 +22,11 @@
 
 namespace vow::sagas {
 
-// What one saga may hold: its input, and its steps with theirs.
+// Limit on the size of a definition, including its inputs.
 inline constexpr std::size_t list_bytes_max = 256 * 1024;
 
-// Or all mistakes in it, each with its place.
-// `owner`: see Definition. With one, there need be no steps.
+// Returns the validated definition, or its errors with their locations. `owner` sets Definition::owner; a
+// saga with an owner starts without steps.
 [[nodiscard]] Result<Definition, std::vector<std::string>> read_list(const Poco::JSON::Object& from,
                                                                      std::uint64_t owner = 0);
 

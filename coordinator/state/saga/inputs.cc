@@ -18,7 +18,7 @@ namespace {
 using json::Array, json::Object;
 using Var = json::Value;
 
-// Thrown within this file.
+// Does not escape this file.
 struct NotFound {
   std::string why;
 };
@@ -33,7 +33,7 @@ std::vector<std::string> words_of(std::string_view path) {
   return words;
 }
 
-// The value to which `words` lead from `value`, beginning with the word `from`.
+// Follows the path `segments` from `value`, starting at index `start`.
 Var find(Var value, const std::vector<std::string>& words, std::size_t from, const std::string& reference) {
   for (std::size_t i = from; i < words.size(); ++i) {
     const std::string& word = words[i];
@@ -46,12 +46,12 @@ Var find(Var value, const std::vector<std::string>& words, std::size_t from, con
       value = value.extract<Array>()->get(static_cast<unsigned>(*nth));
       continue;
     }
-    throw NotFound{fmt::format("{} leads nowhere: there is no {}", quoted(reference), quoted(word))};
+    throw NotFound{fmt::format("cannot resolve {}: {} not found", quoted(reference), quoted(word))};
   }
   return value;
 }
 
-// Text that is not JSON is a text.
+// Parses JSON, and treats anything else as a plain string.
 Var value_of(const std::string& text) {
   if (auto value = json::parse_value(text)) return *value;
   return text.empty() ? Var() : Var(text);
@@ -59,7 +59,7 @@ Var value_of(const std::string& text) {
 
 using Lookup = std::function<Var(const std::string& reference)>;
 
-// A copy in which references have been replaced.
+// Returns a copy with its references replaced.
 Var resolved(const Var& value, const Lookup& look_up) {
   if (value.type() == typeid(std::string)) {
     const std::string& text = value.extract<std::string>();
@@ -86,13 +86,14 @@ std::optional<std::size_t> place_of(const std::vector<Step>& steps, const std::s
   return std::nullopt;
 }
 
-// What all references of a step lead to, together. A short text may name a long value many times.
+// Limits the total size of a step's referenced values, since a short input can repeat a large value many
+// times.
 class Budget {
  public:
   Var spend(Var on) {
     const std::size_t bytes = json::print(on).size();
     if (bytes > left_)
-      throw NotFound{fmt::format("what it refers to has more than {} bytes", referred_bytes_max)};
+      throw NotFound{fmt::format("the referenced values exceed {} bytes", referred_bytes_max)};
     left_ -= bytes;
     return on;
   }
@@ -103,9 +104,9 @@ class Budget {
 
 Var input_of_step(const Saga& saga, std::size_t step) {
   const std::vector<Step>& steps = saga.definition().steps;
-  // A program that adds the steps knows what the earlier ones have returned, and refers to nothing.
+  // The owner of a dynamic saga already has the earlier outputs, so its inputs contain no references.
   if (saga.definition().owner != 0) return value_of(steps[step].input);
-  std::optional<Var> given;  // read once it is referred to
+  std::optional<Var> given;  // parsed on first use
   std::map<std::size_t, Var> outputs;
   Budget budget;
   return resolved(value_of(steps[step].input), [&](const std::string& reference) {
@@ -115,7 +116,7 @@ Var input_of_step(const Saga& saga, std::size_t step) {
       return budget.spend(find(*given, words, 1, reference));
     }
     const auto from = words.size() > 1 ? place_of(steps, words[1]) : std::nullopt;
-    if (!from) throw NotFound{fmt::format("{} names no step", quoted(reference))};
+    if (!from) throw NotFound{fmt::format("{} refers to an unknown step", quoted(reference))};
     const auto [output, is_new] = outputs.try_emplace(*from);
     if (is_new) output->second = value_of(saga.output_of(*from));
     return budget.spend(find(output->second, words, 2, reference));
@@ -149,11 +150,11 @@ std::vector<std::string> check_references(const Definition& definition, std::siz
       if (words[0] == "input") return budget.spend(find(given, words, 1, reference));
       if (words[0] != "steps" || words.size() < 2)
         throw NotFound{
-            fmt::format("{} begins neither with \"$.input\" nor with \"$.steps.NAME\"", quoted(reference))};
+            fmt::format("{} must start with \"$.input\" or \"$.steps.NAME\"", quoted(reference))};
       const std::optional<std::size_t> from = place_of(steps, words[1]);
-      if (!from) throw NotFound{fmt::format("{} names no step", quoted(reference))};
+      if (!from) throw NotFound{fmt::format("{} refers to an unknown step", quoted(reference))};
       if (!steps_before(steps, step)[*from])
-        throw NotFound{fmt::format("{} needs step {}, which need not be done by then", quoted(reference),
+        throw NotFound{fmt::format("{} refers to step {}, which is not a dependency", quoted(reference),
                                    quoted(words[1]))};
     } catch (const NotFound& problem) {
       mistakes.push_back(fmt::format("step {}: {}", quoted(steps[step].name), problem.why));

@@ -1,8 +1,8 @@
-// What steps are given. In a step's input, a text that begins with "$." stands for a value that is known by then:
+// Resolves step inputs. A string that starts with "$." in a step's input is a reference:
 //
-//   "$.input.city"          of the saga's input
-//   "$.steps.hotel.price"   of what the step has returned; "$.steps.hotel" is all of it
-//   "$$.99"                 the text "$.99" itself
+//   "$.input.city"          a member of the saga's input
+//   "$.steps.hotel.price"   a member of a step's output; "$.steps.hotel" is the whole output
+//   "$$.99"                 the literal string "$.99"
 #pragma once
 
 #include <string>
@@ -17,12 +17,12 @@ namespace vow::sagas {
 
 inline constexpr std::size_t referred_bytes_max = 256 * 1024;
 
-// What to send for this task, as JSON. A compensation is given both the input and the output of its step. The error says
-// what could not be found.
+// Returns the JSON to send for the task, or an error that names the unresolved reference. A compensation
+// receives both the input and the output of its step.
 [[nodiscard]] Result<std::string, std::string> input_of(const Saga& saga, const Task& task);
 
-// What is wrong with the references in a step's input, as far as that can be known before the saga begins: they must lead to
-// a value of the saga's input, or to a step that is done before.
+// Returns the reference errors that can be detected before the saga starts. A reference must resolve in the
+// saga's input, or name a step on which this step depends.
 [[nodiscard]] std::vector<std::string> check_references(const Definition& definition, std::size_t step);
 
 }  // namespace vow::sagas

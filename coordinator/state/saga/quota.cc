@@ -7,7 +7,7 @@
 namespace vow::sagas {
 namespace {
 
-// So many take about a millisecond.
+// Scanning this many takes about a millisecond.
 constexpr std::size_t looked_at_once = 4'096;
 
 }  // namespace
@@ -52,8 +52,8 @@ bool Room::refuses(const std::vector<Definition>& wanted, const txn::Xid& with, 
       at->second = true;
       if (is_new)
         news_.push_back(fmt::format(
-            "sagas that wait for {} take {} bytes of the {} that there are (sagas.bytes_max): until it does "
-            "its steps again, no saga begins that needs it",
+            "sagas waiting for {} use {} of {} bytes (sagas.bytes_max); new sagas that call this service "
+            "are rejected until it makes progress",
             service, counted_.services.at(service), bytes_max_));
       return true;
     }

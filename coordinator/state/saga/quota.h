@@ -1,8 +1,8 @@
-// How the room for running sagas is divided, so that a service that is down for a weekend, or a client that begins too many, leaves
-// room for the others. PURE.
+// Divides the memory for running sagas, so that a service that is down, or a client that starts too many
+// sagas, cannot exhaust it.
 //
-// Each service that sagas wait for, and each client, may use as much as it leaves free. So there is always some left. What they use is
-// counted by looking through all sagas, a part at each call.
+// Each client, and each service that sagas wait for, may use at most as much as remains free. Usage is
+// measured by scanning the sagas incrementally.
 #pragma once
 
 #include <cstddef>
@@ -16,25 +16,25 @@
 
 namespace vow::sagas {
 
-// Who does the step: "hotels" of "hotels/book", "flights:80" of "POST http://flights:80/book".
+// Returns the service of a call: "hotels" for "hotels/book", "flights:80" for "POST http://flights:80/book".
 [[nodiscard]] std::string_view service_of(std::string_view call);
 
 class Room {
  public:
   explicit Room(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
-  // To be called regularly.
+  // Scans the next part of the table. Must be called periodically.
   void look_round(const Sagas& all);
-  // No saga may begin or grow.
+  // Returns whether no saga may start or grow.
   [[nodiscard]] bool is_full(const Sagas& all) const { return all.bytes() >= bytes_max_; }
-  // Whether these may not begin now, in this transaction.
+  // Returns whether the transaction `xid` must not start these sagas now.
   [[nodiscard]] bool refuses(const std::vector<Definition>& wanted, const txn::Xid& with, const Sagas& all);
 
-  // What sagas take that wait for a service, as last counted.
+  // Returns the size of the sagas that wait for each service, as of the last scan.
   [[nodiscard]] const std::map<std::string, std::size_t, std::less<>>& by_service() const {
     return counted_.services;
   }
-  // Sentences about services for which sagas are refused, once for each until it has room again.
+  // Returns a warning for each service that has newly exceeded its quota.
   [[nodiscard]] std::vector<std::string> take_news() { return std::exchange(news_, {}); }
 
  private:
@@ -50,7 +50,8 @@ class Room {
   Use counted_;
   Use counting_;
   std::size_t next_slot_ = 0;
-  std::map<std::string, bool> refused_;  // services; false: it has had room since the last look round
+  // By service; false if no saga was rejected since the last scan ended.
+  std::map<std::string, bool> refused_;
   std::vector<std::string> news_;
 };
 

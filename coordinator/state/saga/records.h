@@ -1,4 +1,4 @@
-// What is replicated of sagas. Each record says what has happened; none says that something has begun.
+// The replicated commands of sagas. They record results; none records that a step has started.
 #pragma once
 
 #include <compare>
@@ -18,18 +18,19 @@ namespace vow::sagas {
 
 inline constexpr std::uint32_t sagas_of_transaction_max = 16;
 
-// A saga begins with the decision of a transaction, which may begin several.
+// A saga starts with the commit decision of a transaction, which may start several.
 struct SagaId {
   txn::Xid xid;
   std::uint32_t nth = 0;
 
   auto operator<=>(const SagaId&) const = default;
 };
-// The xid; of the second saga and later ones: "<xid>.1".
+// Returns the xid for a transaction's first saga, and "<xid>.<index>" for the others.
 [[nodiscard]] std::string to_string(const SagaId& id);
 [[nodiscard]] std::optional<SagaId> parse_saga_id(std::string_view text);
 
-// Participants know a step by the name of a branch in its saga's transaction: "-0_12" is step 12 of the first saga.
+// Participants identify a step by a branch name in the saga's transaction: "-0_12" is step 12 of the first
+// saga.
 struct StepName {
   std::uint32_t nth_saga = 0;
   std::size_t step = 0;
@@ -37,7 +38,8 @@ struct StepName {
 [[nodiscard]] txn::BranchName branch_of(const StepName& step);
 [[nodiscard]] StepName step_named(const txn::BranchName& branch);
 
-// Applied only with the first decision of its transaction: the saga may have ended already when that is repeated.
+// Applied only with the first decision of its transaction, since the saga may have finished before a
+// duplicate.
 struct Begin {
   SagaId saga;
   Definition definition;
@@ -48,17 +50,19 @@ struct StepDone {
   SagaId saga;
   std::size_t step = 0;
   std::string output;
-  bool by_transaction = false;  // which all databases have committed. If one does it, nothing else counts
+  bool by_transaction = false;  // all branches of the step's transaction have committed; must match the step
   bool operator==(const StepDone&) const = default;
 };
 struct StepUndone {
   SagaId saga;
   std::size_t step = 0;
-  bool was_done = false;        // on record, when its undoing began. Else it may have been done since
-  bool by_transaction = false;  // likewise
+  // As recorded when the compensation started; the step may have completed since.
+  bool was_done = false;
+  bool by_transaction = false;  // as in CompleteStep
   bool operator==(const StepUndone&) const = default;
 };
-// A transaction does the task. This is on record with its decision, which counts only if this does.
+// A task that a transaction executes. It is part of the decision, which takes effect only if the saga accepts
+// the task.
 struct StepDecided {
   SagaId saga;
   Task task;
@@ -69,20 +73,20 @@ struct StepDecided {
 struct TurnBack {
   SagaId saga;
   Reason why;
-  // The leader's term, if it has judged by its own clock or memory: a later leader may have seen more. None for a refusal,
-  // which stays true.
+  // Set if the leader relied on its own clock or memory. The command then applies only in that term, because
+  // a later leader may know more. Unset for a refusal, which stays valid.
   std::optional<Term> judged_in;
   bool operator==(const TurnBack&) const = default;
 };
 
-// A program adds a step to its saga. If there are more by now, this is a repetition.
+// Appends a step to a dynamic saga. It is ignored as a duplicate unless the saga has exactly `index` steps.
 struct AddStep {
   SagaId saga;
   std::size_t place = 0;
   Step step;
   bool operator==(const AddStep&) const = default;
 };
-// It will add none any more.
+// Records that the owner will add no more steps.
 struct Complete {
   SagaId saga;
   bool operator==(const Complete&) const = default;

@@ -14,7 +14,7 @@ const char* name(State of) {
     case State::compensating:
       return "compensating";
     case State::done:
-      return "done";
+      return "completed";
     case State::compensated:
       return "compensated";
     case State::forced:
@@ -46,7 +46,7 @@ Saga::Saga(Definition definition, std::uint64_t begun_ms)
       is_open_(definition_.owner != 0) {
   for (std::size_t i = 0; i < definition_.steps.size(); ++i) {
     for (const std::size_t place : definition_.steps[i].after)
-      VOW_CHECK(place < i, "step {} of {} is in the list before a step that it waits for", i,
+      VOW_CHECK(place < i, "step {} of {} precedes one of its dependencies", i,
                 definition_.name);
     if (definition_.steps[i].is_pivot) pivot_ = i;
   }
@@ -153,7 +153,7 @@ bool Saga::undone(std::size_t step) {
 
 bool Saga::act(Act by_operator) {
   if (!take_effect(by_operator)) return false;
-  by_operator.output.clear();  // the step has it
+  by_operator.output.clear();  // the step holds the output
   acts_.push_back(std::move(by_operator));
   if (acts_.size() > acts_max) acts_.erase(acts_.begin());
   return true;
@@ -166,12 +166,12 @@ bool Saga::take_effect(const Act& by_operator) {
     case Act::Kind::resume:
       return std::exchange(is_paused_, false);
     case Act::Kind::turn_back:
-      return turn_back({.refused = {}, .text = by_operator.who + " has turned it back: " + by_operator.why});
+      return turn_back({.refused = {}, .text = by_operator.who + " aborted the saga: " + by_operator.why});
     case Act::Kind::skip:
       if (by_operator.step >= steps_.size()) return false;
-      // It ends as its transaction does, which is committed.
+      // The step's transaction has committed, and determines its result.
       if (steps_[by_operator.step].transaction) return false;
-      // What is done counts as undone only if the operator says that.
+      // The action must state that it skips a compensation, in case the saga aborted in the meantime.
       if (by_operator.undoes != (state_ == State::compensating)) return false;
       if (by_operator.undoes) return undone(by_operator.step);
       if (!done(by_operator.step, by_operator.output)) return false;
@@ -219,14 +219,14 @@ std::vector<Task> Saga::tasks() const {
     }
   }
   if (state_ != State::compensating) return all;
-  // Those with a step behind them that has yet to be undone.
+  // A step is blocked while a dependent step still needs compensation.
   std::vector<bool> is_blocked(steps_.size());
   for (std::size_t i = steps_.size(); i-- > 0;) {
     if (!may_have_effect(i) && !is_blocked[i]) continue;
     for (const std::size_t place : definition_.steps[i].after) is_blocked[place] = true;
   }
   for (std::size_t i = 0; i < steps_.size(); ++i) {
-    // One whose transaction is committed is done first, everywhere.
+    // A step whose transaction has committed must finish phase two before it is compensated.
     if (may_have_effect(i) && (!is_blocked[i] || VOW_INJECTED_BUG(saga_undoes_in_any_order)))
       all.push_back({i, !transaction_of({i, false})});
   }

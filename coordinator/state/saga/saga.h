@@ -1,30 +1,31 @@
-// One saga, as every replica holds it. Only applied records change it. PURE.
+// The replicated state of one saga. Only applied commands change it.
 //
-//                       all steps are done, and it is complete
-//   running ────────────────────────────────────▶ done
-//      │ turn_back()
-//      ▼                  nothing is left to undo
-//   compensating ───────────────────────────────▶ compensated
+//                  all steps completed, and the saga is closed
+//    running ─────────────────────────────────────────────────▶ completed
+//       │ abort()
+//       ▼                  nothing left to compensate
+//    compensating ────────────────────────────────────────────▶ compensated
 //
-// An operator may end it in both states: then it is `forced`, and steps that were at work may still take effect.
+// An operator may end the saga in either state. It is then `forced`, and steps in flight may still take
+// effect.
 //
-// A step in it:
+// The states of a step:
 //
-//                done()               undone()
-//   waiting ──────────────▶ done ──────────────▶ undone
-//      │                     ▲                     ▲
-//      │ turn_back() while   │ done()              │
-//      └─ it may be at work ─┴▶ doubtful ──────────┘
+//               complete_step()               compensate_step()
+//    waiting ──────────────────▶ completed ─────────────────────▶ compensated
+//       │                            ▲                                 ▲
+//       │ abort() while it           │ complete_step()                 │
+//       └─ may be running ───────▶ in_doubt ───────────────────────────┘
 //
-// What holds:
-//   - No record says that a step has begun. A step may have begun as soon as all steps before it are done. So a saga that
-//     turns back undoes these steps too.
-//   - A step is undone only after all steps behind it that may have had an effect.
-//   - A step that has refused has no effect.
-//   - Once the pivot may have begun, only its own refusal turns the saga back: it may have happened.
-//   - In a saga that turns back, a step that still waits has had no effect.
+// Invariants:
+//   - No command records that a step has started. A step may have started once its dependencies have
+//     completed, so an abort compensates such steps too.
+//   - A step is compensated only after all dependent steps that may have had an effect.
+//   - A refused step has no effect.
+//   - Once the pivot may have started, it may have taken effect, so only its own refusal aborts the saga.
+//   - In an aborted saga, a step that is still waiting has had no effect.
 //
-// A program may add the steps as it goes (Definition::owner). The saga is complete with its pivot, or when the program says so.
+// The owner of a dynamic saga (Definition::owner) adds steps until it closes the saga or adds the pivot.
 #pragma once
 
 #include <algorithm>
@@ -44,27 +45,27 @@ enum class State : std::uint8_t { running, compensating, done, compensated, forc
 
 enum class StepState : std::uint8_t { waiting, done, doubtful, undone };
 
-// Why a saga turned back.
+// The cause of an abort.
 struct Reason {
-  std::optional<std::size_t> refused;  // the step that refused, and so has no effect; none: something else
+  std::optional<std::size_t> refused;  // if set, this step was refused and has no effect
   std::string text;
 
   bool operator==(const Reason&) const = default;
 };
 
-// What an operator has done to a saga, and why.
+// An operator's action on a saga.
 struct Act {
   enum class Kind : std::uint8_t {
-    pause = 1,  // nothing new is attempted until it is resumed; its deadline stays
+    pause = 1,  // starts no new attempts until resumed; the deadline still applies
     resume = 2,
-    turn_back = 3,  // if that is still possible
-    skip = 4,       // a step counts as done, with this output; or as undone, if the saga has turned back
-    force = 5,      // the saga is over as it is
+    turn_back = 3,  // if the saga can still abort
+    skip = 4,       // marks a step completed with this output, or compensated if the saga has aborted
+    force = 5,      // ends the saga in its current state
   };
   Kind kind = Kind::pause;
-  std::size_t step = 0;  // skip
-  std::string output{};  // likewise
-  bool undoes = false;   // likewise: it counts as undone
+  std::size_t step = 0;  // for skip
+  std::string output{};  // for skip
+  bool undoes = false;   // for skip: the step is marked compensated
   std::string who{};
   std::string why{};
   std::uint64_t at_ms = 0;
@@ -73,7 +74,7 @@ struct Act {
 };
 [[nodiscard]] const char* name(Act::Kind of);
 
-// Something that can be attempted: a step, or its compensation.
+// The execution or the compensation of a step.
 struct Task {
   std::size_t step = 0;
   bool compensates = false;
@@ -83,8 +84,8 @@ struct Task {
 
 class Saga {
  public:
-  // A transaction that is the step, or undoes it. It is committed; the step is done, or undone, once all of its databases have
-  // confirmed that.
+  // A committed transaction that executes or compensates the step. The task completes once all of its
+  // branches have confirmed.
   struct Transaction {
     txn::Xid xid;
     bool undoes = false;
@@ -93,25 +94,25 @@ class Saga {
   struct Standing {
     StepState state = StepState::waiting;
     std::string output;
-    bool by_hand = false;  // an operator has done it, so whoever undoes it may have no record of it
+    bool by_hand = false;  // an operator completed the step, so the participant may have no record of it
     std::optional<Transaction> transaction{};
     bool operator==(const Standing&) const = default;
   };
 
-  // check() has found no mistake in it.
+  // The definition must have passed validate().
   Saga(Definition definition, std::uint64_t begun_ms);
 
-  // Each returns false if it changes nothing, because the record is a repetition or came too late.
+  // Each mutator returns false, and changes nothing, if its command is a duplicate or obsolete.
   bool done(std::size_t step, std::string output);
   bool undone(std::size_t step);
-  // The transaction that does the task is being decided. False: it must not be committed, since another one has been, or the
-  // task is not wanted any more.
+  // Attaches a transaction that is being decided to the task. Returns false if the transaction must not
+  // commit, because another one has or the task is obsolete.
   bool decided(const Task& task, const txn::Xid& by, std::string output);
-  // Behind all that are there. The step waits for the last of them.
+  // Appends a step that depends on the previous one.
   bool add(Step step);
-  // Nothing will be added any more.
+  // Records that no more steps will be added.
   bool complete();
-  // If it has turned back already, a refusal still says that the step has no effect.
+  // Aborts the saga. If it has already aborted, a refusal still records that the step has no effect.
   bool turn_back(Reason why);
 
   bool act(Act by_operator);
@@ -119,36 +120,36 @@ class Saga {
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool has_ended() const { return state_ != State::running && state_ != State::compensating; }
   [[nodiscard]] bool is_paused() const { return is_paused_; }
-  // Its program may still add steps.
+  // Returns whether the owner may still add steps.
   [[nodiscard]] bool is_open() const { return is_open_ && state_ == State::running; }
-  // Those that had an effect, the latest last. Only the last `acts_max` are kept.
+  // Returns the last `max_actions` actions that took effect, oldest first.
   [[nodiscard]] const std::vector<Act>& acts() const { return acts_; }
   static constexpr std::size_t acts_max = 50;
-  // What may be attempted now, and may have been by earlier leaders; by steps.
+  // Returns the tasks that may be attempted now, ordered by step. Earlier leaders may have attempted them.
   [[nodiscard]] std::vector<Task> tasks() const;
-  // Whether turn_back() would have an effect, for a reason other than a refusal.
+  // Returns whether abort() would take effect for a reason other than a refusal.
   [[nodiscard]] bool may_turn_back() const;
 
   [[nodiscard]] const Definition& definition() const { return definition_; }
-  // Of the texts in it.
+  // Returns the approximate size of the saga, for quotas.
   [[nodiscard]] std::size_t bytes() const;
   [[nodiscard]] std::uint64_t begun_ms() const { return begun_ms_; }
   [[nodiscard]] std::uint64_t deadline_ms() const { return begun_ms_ + definition_.timeout_ms; }
-  // The time has been set back, since a wrong clock had given it.
+  // Adjusts the start time after the replicated time was set back.
   void time_was_set(std::uint64_t now_ms) { begun_ms_ = std::min(begun_ms_, now_ms); }
   [[nodiscard]] StepState state_of(std::size_t step) const { return steps_[step].state; }
-  // The transaction that has done it; none: it was none, or its databases have all confirmed.
+  // Returns the task's committed transaction, until all of its branches have confirmed.
   [[nodiscard]] std::optional<txn::Xid> transaction_of(const Task& task) const;
-  // What the step has returned; empty if nobody knows.
+  // Returns the step's output, which is empty if unknown.
   [[nodiscard]] const std::string& output_of(std::size_t step) const { return steps_[step].output; }
   [[nodiscard]] const std::optional<Reason>& reason() const { return reason_; }
   [[nodiscard]] const std::vector<Standing>& steps() const { return steps_; }
 
-  // Makes it as it was written down elsewhere. False: that is not possible.
+  // Restores the state from a snapshot or a history entry. Returns false if it does not match the definition.
   [[nodiscard]] bool restore(State state, std::vector<Standing> steps, std::optional<Reason> reason,
                              std::vector<Act> acts, bool is_paused, bool is_open);
   bool operator==(const Saga&) const = default;
-  // Whether the saga turns back if this step refuses. Behind the pivot a refusal is an error like others.
+  // Returns whether a refusal of this step aborts the saga. After the pivot a refusal is an ordinary error.
   [[nodiscard]] bool may_refuse(std::size_t step) const;
 
  private:
@@ -165,7 +166,7 @@ class Saga {
   std::uint64_t begun_ms_;
   State state_ = State::running;
   std::vector<Standing> steps_;
-  std::optional<Reason> reason_;  // once it has turned back
+  std::optional<Reason> reason_;  // set once the saga has aborted
   std::vector<Act> acts_;
   bool is_paused_ = false;
   bool is_open_ = false;

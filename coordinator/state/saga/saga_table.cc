@@ -26,7 +26,7 @@ txn::BranchName branch_of(const StepName& step) {
   return *txn::BranchName::from('-' + std::to_string(step.nth_saga) + '_' + std::to_string(step.step));
 }
 
-// A name that somebody made up is that of some step, or of none.
+// A malformed name yields an arbitrary step, which may not exist.
 StepName step_named(const txn::BranchName& branch) {
   const std::string_view name = branch.view();
   const std::size_t line = name.find('_');
@@ -64,7 +64,7 @@ Sagas::Effect Sagas::apply(const Record& record, Term entry_term) {
     return effect;
   }
   const auto at = slots_.find(effect.saga);
-  if (at == slots_.end()) return effect;  // it has ended
+  if (at == slots_.end()) return effect;  // already finished
   Saga& saga = all_.edit(at->second).saga;
   bytes_ -= saga.bytes();
   const std::size_t steps = saga.steps().size();

@@ -1,4 +1,4 @@
-// All sagas of a cell that have not ended, as every replica holds them. PURE.
+// The replicated table of unfinished sagas.
 #pragma once
 
 #include <cstddef>
@@ -12,43 +12,43 @@ namespace vow::sagas {
 
 class Sagas {
  public:
-  // What a record did.
+  // The result of applying a command.
   struct Effect {
     SagaId saga;
     bool changed = false;
-    std::optional<Saga> ended;  // it is over, and no longer here
+    std::optional<Saga> ended;  // set if the saga finished and was removed
   };
-  // `entry_term`: of the entry that carries it.
+  // `entry_term` is the term of the command's log entry.
   Effect apply(const Record& record, Term entry_term);
 
   void time_was_set(std::uint64_t now_ms);
 
   [[nodiscard]] const Saga* find(const SagaId& saga) const;
-  // Whether any saga runs that began with that transaction.
+  // Returns whether any saga that the transaction started is unfinished.
   [[nodiscard]] bool has_any_of(const txn::Xid& xid) const {
     const auto at = slots_.lower_bound({xid, 0});
     return at != slots_.end() && at->first.xid == xid;
   }
   [[nodiscard]] std::size_t size() const { return all_.size(); }
-  [[nodiscard]] std::size_t bytes() const { return bytes_; }  // of the texts in them
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }  // sum of Saga::bytes()
 
   struct Running {
     SagaId id;
     Saga saga;
   };
-  // For walking through all of them a few at a time, while they change. Slots go from 0 up to slots().
+  // Slots in [0, slots()) allow incremental iteration while the table changes.
   [[nodiscard]] std::size_t slots() const { return all_.slots(); }
   [[nodiscard]] const Running* at(std::size_t slot) const { return all_.at(slot); }
-  // Those that began after that one, the oldest first, until `each` returns false.
+  // Visits the sagas with ids greater than `saga` in ascending order, until `visit` returns false.
   template <class Each>
   void for_each_after(const SagaId& saga, Each each) const {
     for (auto next = slots_.upper_bound(saga); next != slots_.end() && each(*at(next->second));) ++next;
   }
 
-  // For snapshots. A page has few, since it is copied when one of them changes while a snapshot is written.
+  // For snapshots. Pages are small because a page is copied if it changes while a snapshot is being written.
   using Kept = Pages<Running, 8>;
   [[nodiscard]] Kept::Frozen freeze() { return all_.freeze(); }
-  // False if it is there already.
+  // Returns false if the saga already exists.
   [[nodiscard]] bool restore(Running one);
 
  private:

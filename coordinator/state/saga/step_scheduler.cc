@@ -12,11 +12,11 @@ namespace vow::sagas {
 std::string_view name(Answer::Kind kind) {
   switch (kind) {
     case Answer::Kind::done:
-      return "done";
+      return "completed";
     case Answer::Kind::refused:
       return "refused";
     case Answer::Kind::not_yet:
-      return "not_yet";
+      return "pending";
     case Answer::Kind::error:
       break;
   }
@@ -39,12 +39,13 @@ void Attempts::applied(const Record& record, std::uint64_t now_ms) {
   const SagaId id = std::visit([](const auto& is) { return is.saga; }, record);
   const auto at = running_.find(id);
   const Saga* const saga = sagas_.find(id);
-  // The pivot may have begun before the saga was to turn back. Then it goes forward, with what has waited since.
+  // An abort is ignored if the pivot may have started first. The saga then resumes the tasks that were held
+  // back.
   const bool goes_on =
       std::holds_alternative<TurnBack>(record) && saga != nullptr && saga->state() == State::running;
   if (goes_on && at != running_.end())
     at->second.is_turning_back = VOW_INJECTED_BUG(saga_waits_for_ever_after_a_late_deadline);
-  // Whoever is at work on it has nothing to say any more.
+  // The committed transaction supersedes any attempt in flight.
   if (const auto* decided = std::get_if<StepDecided>(&record);
       decided != nullptr && at != running_.end() && saga != nullptr) {
     const auto trial = at->second.trials.find(decided->task);
@@ -53,7 +54,7 @@ void Attempts::applied(const Record& record, std::uint64_t now_ms) {
       begin(id, *saga, decided->task, trial->second);
     }
   }
-  // If it had no effect, there is more to undo.
+  // If the command was ignored, the step must be compensated again.
   if (const auto* undone = std::get_if<StepUndone>(&record); undone != nullptr && at != running_.end()) {
     const auto trial = at->second.trials.find({undone->step, true});
     if (trial != at->second.trials.end() && trial->second.phase == Phase::proposed)
@@ -106,7 +107,7 @@ void Attempts::take_up(const SagaId& id, std::uint64_t now_ms) {
 
 void Attempts::pass(std::uint64_t now_ms) {
   while (!deadlines_.empty() && deadlines_.begin()->first <= now_ms)
-    turn_back(deadlines_.extract(deadlines_.begin()).value().second, "its deadline has passed");
+    turn_back(deadlines_.extract(deadlines_.begin()).value().second, "deadline exceeded");
   while (!due_.empty() && due_.begin()->first <= now_ms) {
     const SagaId id = due_.extract(due_.begin()).value().second;
     const auto at = running_.find(id);
@@ -114,7 +115,7 @@ void Attempts::pass(std::uint64_t now_ms) {
     if (at == running_.end() || saga == nullptr || saga->is_paused()) continue;
     for (auto& [task, trial] : at->second.trials) {
       if (trial.phase != Phase::planned || trial.due_ms > now_ms) continue;
-      // What begins now would only have to be undone.
+      // A step that started now would only have to be compensated.
       if (at->second.is_turning_back && !task.compensates && !saga->transaction_of(task)) continue;
       trial.phase = Phase::at_work;
       trial.due_ms = now_ms;
@@ -162,7 +163,7 @@ std::optional<std::uint64_t> Attempts::answered(const Attempt& attempt, Answer a
   if (at == running_.end() || saga == nullptr) return std::nullopt;
   std::map<Task, Trial>& trials = at->second.trials;
   const auto found = trials.find(attempt.task);
-  // The step may be finished, or a later attempt may be on its way already.
+  // The step may have finished, or a later attempt may be in flight.
   if (found == trials.end() || found->second.phase != Phase::at_work || found->second.nth != attempt.nth ||
       found->second.was_done != attempt.was_done || saga->transaction_of(attempt.task) != attempt.awaits)
     return std::nullopt;
@@ -187,11 +188,11 @@ std::optional<std::uint64_t> Attempts::answered(const Attempt& attempt, Answer a
       (VOW_INJECTED_BUG(saga_takes_an_error_for_a_refusal) && answer.kind == Answer::Kind::error);
   if (is_refusal && !compensates && (has_turned_back || saga->may_refuse(step))) {
     trial.phase = Phase::proposed;
-    // Also if the saga turns back for another reason, since that may come too late and this does not.
+    // Propose this even if another abort is pending: that one may be ignored, but a refusal never is.
     output_.records.push_back(TurnBack{attempt.saga, {.refused = step, .text = std::move(answer.text)}, {}});
   } else if (has_turned_back) {
     trials.erase(found);
-    take_up(attempt.saga, now_ms);  // now it can be undone
+    take_up(attempt.saga, now_ms);  // the compensation can start now
   } else if (answer.kind == Answer::Kind::not_yet) {
     if (VOW_INJECTED_BUG(saga_never_asks_again)) return begun_ms;
     trial.errors = 0;
@@ -210,7 +211,7 @@ void Attempts::failed(const Saga& saga, const Attempt& attempt, Trial& trial, co
   const Step& step = saga.definition().steps[attempt.task.step];
   if (!attempt.task.compensates && trial.errors >= step.retry.attempts && saga.may_turn_back())
     turn_back(attempt.saga, trial.errors == 1 ? fmt::format("step {} failed: {}", step.name, why)
-                                              : fmt::format("step {} failed {} times, last with: {}",
+                                              : fmt::format("step {} failed {} times; last error: {}",
                                                             step.name, trial.errors, why));
   if (VOW_INJECTED_BUG(saga_gives_up_undoing) && attempt.task.compensates && trial.errors >= 3)
     output_.records.push_back(
@@ -235,7 +236,7 @@ std::vector<Attempts::AtWork> Attempts::at_work(const SagaId& id) const {
   const auto at = running_.find(id);
   const Saga* const saga = sagas_.find(id);
   if (at == running_.end()) return all;
-  const bool goes_on = saga != nullptr && !saga->is_paused();  // it may have ended a moment ago
+  const bool goes_on = saga != nullptr && !saga->is_paused();  // the saga may have just finished
   for (const auto& [task, trial] : at->second.trials) {
     if (trial.phase != Phase::at_work) continue;
     const auto awaits = saga == nullptr ? std::nullopt : saga->transaction_of(task);

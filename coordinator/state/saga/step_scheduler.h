@@ -1,15 +1,16 @@
-// What one leader does so that sagas go on: it attempts what may be done now, again after errors, and has on record what came
-// of it. PURE: time, randomness and answers come from outside; what is to be done goes out by take_output().
+// Schedules runnable saga steps on the leader, retries failures with backoff, and proposes the results to the
+// log. The caller supplies time, randomness and results, and collects the work from take_output().
 //
-//               due            answered: done, refused
-//   (planned) ──────▶ at work ────────────────────────▶ proposed ──▶ (gone, once that is applied)
-//       ▲                │ answered: error, not yet
-//       └────────────────┘ after a pause
+//                  due              result: completed, refused
+//    (scheduled) ──────▶ running ───────────────────────────────▶ proposed ──▶ (removed once applied)
+//         ▲                 │ result: error, pending
+//         └─────────────────┘ after a backoff
 //
-// All of this is in the leader's memory. The next leader begins anew, with the first attempt, so a participant may be asked
-// again for what it has done already: it answers what it answered then.
+// This state is not replicated. A new leader starts again with the first attempt, so a participant may
+// receive a step that it has already executed, and must return the same result.
 //
-// If a saga turns back while a step is at work, its compensation waits for the answer: it may need the step's output.
+// If a saga aborts while a step is running, the compensation waits for the result, because it may need the
+// output.
 #pragma once
 
 #include <compare>
@@ -32,24 +33,24 @@ namespace vow::sagas {
 struct Attempt {
   SagaId saga;
   Task task;
-  std::uint32_t nth = 1;  // of this leader
-  // Whether the participant may refuse, and so promise that nothing of the step will happen.
+  std::uint32_t nth = 1;  // counted by this leader
+  // Whether the participant may refuse, which promises that the step will never take effect.
   bool may_refuse = false;
-  // How often it has refused although it may not. That ends what it knows under an idempotency key, so each of these
-  // needs a new one.
+  // The number of refusals that were not allowed. A refusal is final for its idempotency key, so each one
+  // requires a new key.
   std::uint32_t refusals = 0;
-  // A transaction has done it, and is committed. Nobody is to be asked: the answer comes when all of its databases have
-  // confirmed that.
+  // The committed transaction that executes the task. No call is sent: the result arrives when all of its
+  // branches have confirmed.
   std::optional<txn::Xid> awaits{};
-  bool was_done = false;  // to undo: it is on record that the step was done
+  bool was_done = false;  // for a compensation: the step is recorded as completed
 };
 
 struct Answer {
   enum class Kind : std::uint8_t {
-    done,     // the text is the output
-    refused,  // nothing of the step has happened, or will: not by any attempt. The text says why
-    not_yet,  // it goes on; ask again
-    error,    // it may have happened. The text says what went wrong
+    done,     // `text` is the output
+    refused,  // no attempt at the step has taken or will take effect; `text` is the reason
+    not_yet,  // still in progress; retry later
+    error,    // the step may have taken effect; `text` is the error
   };
   Kind kind = Kind::done;
   std::string text;
@@ -59,62 +60,63 @@ struct Answer {
 
 class Attempts {
  public:
-  // Longer texts of errors and refusals are cut. A longer output is dropped, since the step has been done all the same.
+  // Longer messages are truncated. A longer output is dropped, because the step has completed regardless.
   static constexpr std::size_t words_max = 500;
   static constexpr std::size_t output_max = 64 * 1024;
 
   struct Output {
     std::vector<Attempt> attempts;  // to be sent
-    std::vector<Record> records;    // to be replicated
+    std::vector<Record> records;    // to be proposed
   };
 
-  // `of`: where the records are applied.
+  // `table` is the table to which the commands are applied.
   Attempts(const Sagas& of, Term own_term, Random random)
       : sagas_(of), own_term_(own_term), random_(random) {}
 
-  // To be called for each saga when the leader begins. For many of them, let other work go on in between.
+  // Starts or updates the scheduling of a saga. A new leader calls it for every saga, in batches if there are
+  // many.
   void take_up(const SagaId& saga, std::uint64_t now_ms);
-  // To be called after each record.
+  // Must be called after each applied command.
   void applied(const Record& record, std::uint64_t now_ms);
   [[nodiscard]] bool has(const SagaId& saga) const { return running_.contains(saga); }
-  // The saga is to turn back, if it still may.
+  // Proposes to abort the saga, which takes effect only if it still can.
   void give_up(const SagaId& saga, std::string why) { turn_back(saga, std::move(why)); }
-  // What waits for its next attempt begins now. False: nothing of the saga waits for that.
+  // Starts the tasks that are in backoff immediately. Returns false if there are none.
   bool retry(const SagaId& saga, std::uint64_t now_ms);
-  // Each attempt has to be answered at last, if only because its time is up. Returns when it was begun; none: nobody has waited
-  // for this answer any more.
+  // Reports the result of an attempt. Every attempt needs one eventually, even if only a timeout. Returns the
+  // attempt's start time, or nullopt if the result is obsolete.
   std::optional<std::uint64_t> answered(const Attempt& attempt, Answer answer, std::uint64_t now_ms);
-  // What is due is done, by the leader's clock.
+  // Processes the deadlines and attempts that are due.
   void pass(std::uint64_t now_ms);
-  // When pass() has something to do next; none: not before something else happens.
+  // Returns the time at which tick() next has work, if any.
   [[nodiscard]] std::optional<std::uint64_t> next_ms() const;
   [[nodiscard]] Output take_output() { return std::exchange(output_, {}); }
   [[nodiscard]] bool has_output() const { return !output_.attempts.empty() || !output_.records.empty(); }
-  // What is awaited. What is not wanted any more, because the saga has turned back or was paused, need not leave if it has not:
-  // then "not yet" is the answer.
+  // An attempt that awaits its result. If the saga has aborted or is paused, the attempt is no longer needed:
+  // the caller may report `pending` instead of sending it.
   struct AtWork {
     Attempt attempt;
     bool is_wanted = true;
   };
   [[nodiscard]] std::vector<AtWork> at_work(const SagaId& saga) const;
 
-  // How far what may be done now is.
+  // The progress of a runnable task.
   struct Progress {
     Task task;
-    std::uint32_t attempts = 0;  // of this leader
+    std::uint32_t attempts = 0;  // by this leader
     std::uint32_t errors = 0;
     std::string last_error;
-    std::optional<std::uint64_t> next_ms;  // none: it is at work, or done
-    std::uint64_t begun_ms = 0;            // then: when that attempt began
+    std::optional<std::uint64_t> next_ms;  // unset if the task is running or its result is proposed
+    std::uint64_t begun_ms = 0;            // start of the current attempt, if next_ms is unset
   };
   [[nodiscard]] std::vector<Progress> progress_of(const SagaId& saga) const;
   static constexpr std::uint32_t several_errors = 3;
   static constexpr std::size_t named_max = 1'000;
-  // How many have failed at their last attempt. Looks at all that run.
+  // Counts of the tasks whose last attempt failed. Computing them scans all sagas.
   struct Failing {
     std::size_t steps = 0;
     std::size_t compensations = 0;
-    std::vector<SagaId> again;  // the oldest sagas with a step that has failed several times in a row
+    std::vector<SagaId> again;  // the oldest sagas with a task that failed several times in a row
   };
   [[nodiscard]] Failing failing() const;
 
@@ -122,19 +124,20 @@ class Attempts {
   enum class Phase : std::uint8_t { planned, at_work, proposed };
   struct Trial {
     Phase phase = Phase::planned;
-    std::uint64_t due_ms = 0;  // later: when it was begun
+    std::uint64_t due_ms = 0;  // once the attempt has started: its start time
     std::uint32_t nth = 0;
-    std::uint32_t pauses = 0;  // since it began
-    std::uint32_t errors = 0;  // since a participant was heard of last
+    std::uint32_t pauses = 0;  // determines the backoff
+    std::uint32_t errors = 0;  // since the last `pending` result
     std::uint32_t refusals = 0;
-    bool was_done = false;  // as in its attempt
+    bool was_done = false;  // as in the current attempt
     std::string last_error;
   };
   struct Running {
     std::map<Task, Trial> trials;
-    // A task may be wanted again while an answer to an earlier attempt is on its way. So its numbers are not used again.
+    // A task may become runnable again while an earlier result is in flight, so attempt numbers are not
+    // reused.
     std::map<Task, std::uint32_t> last_nth;
-    bool is_turning_back = false;  // proposed
+    bool is_turning_back = false;  // an abort was proposed
     std::uint64_t deadline_ms = 0;
   };
   using Due = std::pair<std::uint64_t, SagaId>;
@@ -150,8 +153,8 @@ class Attempts {
   const Term own_term_;
   Random random_;
   std::map<SagaId, Running> running_;
-  std::set<Due> due_;        // when to look at the planned trials of which saga
-  std::set<Due> deadlines_;  // of those that may still turn back
+  std::set<Due> due_;        // when each saga's scheduled tasks are due
+  std::set<Due> deadlines_;  // only sagas that can still abort
   Output output_;
 };
 

@@ -1,4 +1,4 @@
-# What decides is worked on most: one changed line compiles one source.
+# These sources change often. Without a unity build, an edit recompiles only one of them.
 set(CMAKE_UNITY_BUILD OFF)
 
 vow_library(txn

@@ -1,4 +1,4 @@
-// How transactions end: commit, rollback, deadlines, and what their branches confirm.
+// Transaction completion: commit, rollback, deadlines and phase-two confirmations.
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -11,14 +11,14 @@ namespace {
 
 using Standing = OpenBranch::Standing;
 
-// A shared branch that has not voted has no nonce yet, and is named without one.
+// An enlisted branch has no nonce until it votes, so the commit request lists it without one.
 bool is_named_by(const OpenBranch& branch, const Preparation& named) {
   if (branch.preparation.branch != named.branch) return false;
   if (branch.enlistment != 0 && named.nonce.is_zero()) return true;
   return branch.preparation.nonce == named.nonce && !branch.awaits_vote();
 }
 
-// Whether commit names exactly what exists: each named branch is there, and all that hold work are named.
+// Checks that every listed preparation exists and that every branch with work is listed.
 Reason compare(const Transaction& transaction, const std::vector<Preparation>& named) {
   const auto& branches = transaction.branches;
   if (VOW_INJECTED_BUG(compares_count_not_set)) {
@@ -36,7 +36,7 @@ Reason compare(const Transaction& transaction, const std::vector<Preparation>& n
   return Reason::none;
 }
 
-// Its branches may come on record soon.
+// Returns whether a decision that includes the transaction's branches may be applied soon.
 bool is_ending(State state) { return state == State::preparing || state == State::deciding; }
 
 }  // namespace
@@ -99,7 +99,7 @@ void OpenTransactions::prepare(const Xid& xid, Transaction& transaction) {
 void OpenTransactions::decided(const Xid& xid) {
   Transaction* transaction = table_.find(xid);
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
-            "a decision on {} was applied that this leader did not propose", to_string(xid));
+            "applied a decision for {} that this leader did not propose", to_string(xid));
   move(xid, *transaction, State::committing);
   transaction->decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction->branches) {
@@ -112,7 +112,7 @@ void OpenTransactions::decided(const Xid& xid) {
 void OpenTransactions::refused(const Xid& xid) {
   Transaction* transaction = table_.find(xid);
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
-            "a decision on {} was refused that this leader did not propose", to_string(xid));
+            "rejected a decision for {} that this leader did not propose", to_string(xid));
   abort(xid, *transaction, Reason::step_not_wanted);
 }
 
@@ -161,7 +161,7 @@ Answer OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason 
   VOW_CHECK(transaction.state == State::open || transaction.state == State::preparing ||
                 reason == Reason::step_not_wanted || VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
                 VOW_INJECTED_BUG(aborts_deciding_by_rollback),
-            "{} was to be aborted while {}", to_string(xid), name(transaction.state));
+            "cannot abort {} in state {}", to_string(xid), name(transaction.state));
   transaction.reason = reason;
   transaction.decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction.branches) {
@@ -170,7 +170,7 @@ Answer OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason 
   const std::uint32_t unfinished = transaction.unfinished();
   move(xid, transaction, unfinished == 0 ? State::rolled_back : State::rolling_back);
   const Answer answer{Verdict::rolled_back, reason, unfinished};
-  // A mark needs no branches.
+  // A tombstone does not need its branches.
   settle(xid, transaction, answer,
          unfinished == 0 ? std::optional(std::move(transaction.branches)) : std::nullopt);
   return answer;
@@ -210,7 +210,7 @@ void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) 
   }
   move(xid, transaction, State::rolled_back);
   settle(xid, transaction, {Verdict::rolled_back, transaction.reason}, std::move(transaction.branches));
-  // If the deadline has passed already, tick() will not come by again to drop the mark.
+  // If tick() has already processed the deadline, it will not drop this tombstone.
   if (xid.deadline_ms() / due_step_ms + 1 <= due_through_) erase(xid, transaction);
 }
 
@@ -327,29 +327,29 @@ void OpenTransactions::check_invariants() const {
       case State::preparing:
       case State::rolling_back:
       case State::rolled_back:
-        VOW_CHECK(!decided, "{} is {} here, and committed on record", to_string(xid),
+        VOW_CHECK(!decided, "{} is {} on the leader but has a commit decision", to_string(xid),
                   name(transaction.state));
         VOW_CHECK(xid.decided_in() == own_term_, "{} is {} in term {}", to_string(xid),
                   name(transaction.state), own_term_.value());
         break;
       case State::deciding:
-        VOW_CHECK(!transaction.awaits_votes(), "{} is being decided while a vote is awaited", to_string(xid));
+        VOW_CHECK(!transaction.awaits_votes(), "{} is deciding with a vote outstanding", to_string(xid));
         VOW_CHECK(transaction.unfinished() > 0 || transaction.is_of_saga,
-                  "{} is being decided with nothing to commit", to_string(xid));
+                  "{} is deciding with nothing to commit", to_string(xid));
         break;
       case State::committing:
-        VOW_CHECK(decided, "{} is told to commit without a decision", to_string(xid));
-        VOW_CHECK(transaction.unfinished() > 0, "{} is finished and still here", to_string(xid));
+        VOW_CHECK(decided, "{} is committing without a decision", to_string(xid));
+        VOW_CHECK(transaction.unfinished() > 0, "{} is finished but still in the table", to_string(xid));
         break;
     }
     VOW_CHECK(transaction.state != State::rolled_back || transaction.unfinished() == 0,
-              "{} has branches to undo and is in state rolled_back", to_string(xid));
+              "{} is rolled_back but has unfinished branches", to_string(xid));
   });
-  VOW_CHECK(counted == counts_, "the states of {} transactions are counted wrongly", table_.size());
+  VOW_CHECK(counted == counts_, "state counters do not match the {} transactions", table_.size());
   VOW_CHECK(branches_ending == branches_ending_,
-            "{} branches are being prepared or decided, and {} are counted", branches_ending,
+            "{} branches are preparing or deciding, but the counter is {}", branches_ending,
             branches_ending_);
-  VOW_CHECK(sessions == sessions_, "what {} sessions have is counted wrongly", sessions_.size());
+  VOW_CHECK(sessions == sessions_, "the counters of {} sessions do not match the table", sessions_.size());
 }
 
 }  // namespace vow::txn

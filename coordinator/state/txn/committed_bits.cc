@@ -94,7 +94,7 @@ void CommittedBits::restore(const Chunk& chunk) {
   const Key key{.generation = static_cast<std::uint64_t>(chunk.incarnation) << 32 | chunk.term,
                 .place = static_cast<std::uint64_t>(chunk.session) << 32 | chunk.nth};
   const bool is_new = index_.try_emplace(key, chunks_.insert(chunk)).second;
-  VOW_CHECK(is_new, "chunk {} of session {} is there twice", chunk.nth, chunk.session);
+  VOW_CHECK(is_new, "duplicate chunk {} for session {}", chunk.nth, chunk.session);
   count(chunk.last_deadline_ms);
 }
 

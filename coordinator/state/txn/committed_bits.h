@@ -1,7 +1,7 @@
-// What remains of a decision when its record is dropped: one bit, "committed".
+// Compacted commit decisions: one bit for each committed transaction whose decision was dropped.
 //
-// Each session has a bitmap of its committed sequence numbers, in chunks. A chunk is dropped as a whole once
-// all its deadlines are older than the horizon (decisions.h).
+// Each session has a chunked bitmap of its committed sequence numbers. A chunk is dropped once all of its
+// deadlines are before the horizon (decisions.h).
 #pragma once
 
 #include <array>
@@ -21,29 +21,29 @@ class CommittedBits {
     std::uint32_t incarnation = 0;
     std::uint32_t term = 0;
     std::uint32_t session = 0;
-    std::uint32_t nth = 0;               // holds sequence numbers from nth * chunk_bits
-    std::uint64_t last_deadline_ms = 0;  // of all that have a bit here
+    std::uint32_t nth = 0;               // covers sequence numbers from index * chunk_bits
+    std::uint64_t last_deadline_ms = 0;  // among the transactions in this chunk
     std::array<std::uint64_t, chunk_bits / 64> bits{};
   };
 
   void set(const Xid& xid) { set(xid, xid.deadline_ms()); }
-  // For a transaction that counts as past before its deadline.
+  // Sets the bit with an explicit expiry time, which a time reset can make earlier than the deadline.
   void set(const Xid& xid, std::uint64_t past_ms);
   [[nodiscard]] bool has(const Xid& xid) const;
-  // Every transaction that has a bit counts as past from this moment on, whatever its deadline.
+  // Lowers the expiry time of every chunk to at most `ms`.
   void past_from(std::uint64_t ms);
   // Drops the chunks whose deadlines are all before the horizon.
   void drop_before(std::uint64_t horizon_ms);
 
   [[nodiscard]] std::size_t bytes() const { return chunks_.size() * sizeof(Chunk); }
-  // The first full minute after the deadlines of the older half of the chunks. The horizon moves there when
-  // there are too many chunks. The cost is at most one step for each minute between the deadlines.
+  // Returns the first full minute after the deadlines of the older half of the chunks. The horizon moves
+  // there when the bitmaps exceed their budget. Takes at most one step per minute of deadlines.
   [[nodiscard]] std::uint64_t past_older_half_ms() const;
-  // Does not depend on the order in which bits were set.
+  // Returns a digest that is independent of the order in which bits were set.
   [[nodiscard]] std::uint64_t digest() const;
 
   [[nodiscard]] Pages<Chunk>::Frozen freeze() { return chunks_.freeze(); }
-  // A chunk from a snapshot.
+  // Adds a chunk from a snapshot.
   void restore(const Chunk& chunk);
 
  private:
@@ -65,7 +65,7 @@ class CommittedBits {
 
   Pages<Chunk> chunks_;
   std::unordered_map<Key, Pages<Chunk>::Slot, KeyHash> index_;
-  std::map<std::uint64_t, std::size_t> by_minute_;  // how many chunks have their last deadline in that minute
+  std::map<std::uint64_t, std::size_t> by_minute_;  // chunk count by the minute of max_deadline_ms
 };
 
 }  // namespace vow::txn

@@ -1,4 +1,4 @@
-// What the replicated state knows of one committed transaction.
+// Transaction commands, and the replicated decision of a committed transaction.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@
 
 namespace vow::txn {
 
-// A branch in a decision as it is proposed.
+// A branch in a proposed decision.
 struct NamedBranch {
   Preparation preparation;
   std::string resource;
@@ -19,7 +19,7 @@ struct NamedBranch {
   bool operator==(const NamedBranch&) const = default;
 };
 
-// The record "commit xid, with these branches".
+// The command that commits a transaction with exactly these branches.
 struct Decide {
   std::uint64_t stamp_ms = 0;  // the leader's term clock
   Xid xid;
@@ -28,8 +28,8 @@ struct Decide {
   bool operator==(const Decide&) const = default;
 };
 
-// Every branch of these transactions has confirmed. The record is written lazily: if it is lost, some
-// commands are repeated, and that is all.
+// Records that all branches of these transactions have confirmed. It is proposed lazily: losing it only
+// causes phase-two commands to be repeated.
 struct Finish {
   std::uint64_t stamp_ms = 0;
   std::vector<Xid> xids;
@@ -37,7 +37,7 @@ struct Finish {
   bool operator==(const Finish&) const = default;
 };
 
-// Moves the log's time forward, so that decisions which are due can be dropped, and raises the horizon.
+// Advances the replicated time, which drops expired decisions, and raises the horizon.
 struct Advance {
   std::uint64_t stamp_ms = 0;
   std::uint64_t horizon_ms = 0;
@@ -45,40 +45,40 @@ struct Advance {
   bool operator==(const Advance&) const = default;
 };
 
-// Sets the log's time back, because the time that earlier leaders stamped was wrong. It is the first command
-// of its term, before any transaction of that term begins.
+// Sets the replicated time back after earlier leaders wrote wrong timestamps. It is the first command of its
+// term, and precedes every transaction of that term.
 struct SetTime {
   std::uint64_t stamp_ms = 0;
 
   bool operator==(const SetTime&) const = default;
 };
 
-// An operator ended a branch that could not finish. It neither adds a decision nor changes one.
+// Records that an operator finished a branch manually. It neither adds nor changes a decision.
 struct Force {
   std::uint64_t stamp_ms = 0;
   Xid xid;
   BranchName branch;
-  bool committed = false;  // the outcome of the branch, as the operator states it
+  bool committed = false;  // the outcome of the branch, as stated by the operator
   std::string who;
   std::string why;
 
   bool operator==(const Force&) const = default;
 };
 
-// One branch of a decision on record.
+// A branch of an applied decision.
 struct DecidedBranch {
   Preparation preparation;
   ResourceNumber resource{};
   bool forced = false;
 };
 
-// A decision on record. It is kept while a branch is unfinished, and then until its deadline and a grace are
-// past.
+// An applied decision. It is retained while any branch is unfinished, and until its deadline plus the grace
+// period has passed.
 struct Decision {
   Xid xid;
   std::uint64_t decided_ms = 0;
   Few<DecidedBranch, 3> branches;
-  std::uint64_t finished_nth = 0;  // its place in the order of finishing; 0: a branch has not confirmed
+  std::uint64_t finished_nth = 0;  // 0 until all branches have confirmed
 
   [[nodiscard]] bool is_finished() const { return finished_nth != 0; }
   [[nodiscard]] bool names(const Preparation& preparation) const {

@@ -8,20 +8,20 @@
 namespace vow::txn {
 namespace {
 
-// The horizon stays this far behind the time, however full the bits are.
+// Minimum age of the horizon, regardless of the bitmaps' size.
 constexpr std::uint64_t horizon_behind_ms = 3'600'000;
-// It rises in steps no smaller than this. The record that raises it also moves the time forward, which would
-// otherwise ask for the next record at once.
+// Minimum increase of the horizon. The command that raises it also advances the time, which would otherwise
+// call for another command immediately.
 constexpr std::uint64_t horizon_step_ms = 60'000;
-// How many decisions one Advance drops. More would delay what comes after it. All replicas must drop the same
-// ones, so the number is fixed.
+// Decisions dropped per AdvanceTime, limited to keep the event loop responsive. The value is fixed because
+// all replicas must drop the same decisions.
 constexpr std::size_t drops_at_once = 4'096;
 
 }  // namespace
 
 void Decisions::found(std::uint32_t cell, std::uint32_t incarnation) {
-  VOW_CHECK(cell != 0 && incarnation != 0, "cell {} incarnation {}", cell, incarnation);
-  VOW_CHECK(cell_ == 0 || cell_ == cell, "this is cell {}, not {}", cell_, cell);
+  VOW_CHECK(cell != 0 && incarnation != 0, "invalid cluster id {} or incarnation {}", cell, incarnation);
+  VOW_CHECK(cell_ == 0 || cell_ == cell, "cannot change the cluster id from {} to {}", cell_, cell);
   cell_ = cell;
   if (!adopted(incarnation)) incarnations_.push_back(incarnation);
 }

@@ -1,4 +1,4 @@
-// How decisions are frozen for a snapshot, restored from one, and compared.
+// Snapshots, digest and invariant checks of the decisions.
 #include <algorithm>
 #include <set>
 
@@ -26,7 +26,7 @@ Decisions::Frozen Decisions::freeze() {
 }
 
 void Decisions::restore(Head head) {
-  VOW_CHECK(decisions_.size() == 0, "{} decisions are there already", decisions_.size());
+  VOW_CHECK(decisions_.size() == 0, "cannot restore over {} existing decisions", decisions_.size());
   cell_ = head.cell;
   incarnations_ = std::move(head.incarnations);
   options_.grace_ms = head.grace_ms;
@@ -44,7 +44,7 @@ void Decisions::restore(Decision decision) {
   ++by_session_[session_of(xid)];
   for (DecidedBranch& branch : decision.branches)
     branch.resource = resources_.acquire(restoring_resources_.at(static_cast<std::size_t>(branch.resource)));
-  VOW_CHECK(find(xid) == nullptr, "the decision on {} is there twice", to_string(xid));
+  VOW_CHECK(find(xid) == nullptr, "duplicate decision for {}", to_string(xid));
   index_.insert(std::hash<Xid>{}(xid), decisions_.insert(std::move(decision)));
 }
 
@@ -84,7 +84,7 @@ std::uint64_t Decisions::digest() const {
   for (const TimeReset& reset : resets_.all()) {
     for (const std::uint64_t number : {reset.before.value(), reset.at_ms, reset.horizon_ms}) head.u64(number);
   }
-  // A sum does not depend on the order, which differs between replicas that applied and that loaded them.
+  // A sum is independent of slot order, which differs on a replica that was restored from a snapshot.
   std::uint64_t sum = checksum(head.view()) + bits_.digest();
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
     const Decision* decision = decisions_.at(slot);
@@ -105,8 +105,8 @@ std::uint64_t Decisions::digest() const {
 }
 
 void Decisions::check_invariants() const {
-  VOW_CHECK(horizon_ms_ <= time_ms_, "the horizon {} is beyond the time {}", horizon_ms_, time_ms_);
-  VOW_CHECK(index_.size() == decisions_.size(), "{} indexed, {} held", index_.size(), decisions_.size());
+  VOW_CHECK(horizon_ms_ <= time_ms_, "the horizon {} is after the time {}", horizon_ms_, time_ms_);
+  VOW_CHECK(index_.size() == decisions_.size(), "the index has {} entries for {} decisions", index_.size(), decisions_.size());
   std::size_t unfinished = 0;
   std::size_t finished = 0;
   std::set<std::string> resources;
@@ -114,20 +114,20 @@ void Decisions::check_invariants() const {
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
     const Decision* decision = decisions_.at(slot);
     if (decision == nullptr) continue;
-    VOW_CHECK(slot_of(decision->xid) == slot, "{} is not found where it stands", to_string(decision->xid));
-    VOW_CHECK(!bits_.has(decision->xid), "{} has its bit while it is on record", to_string(decision->xid));
+    VOW_CHECK(slot_of(decision->xid) == slot, "{} is indexed under the wrong slot", to_string(decision->xid));
+    VOW_CHECK(!bits_.has(decision->xid), "{} has both a decision and a bit", to_string(decision->xid));
     ++(decision->is_finished() ? finished : unfinished);
     ++by_session[session_of(decision->xid)];
     for (const DecidedBranch& branch : decision->branches) resources.insert(resources_.name(branch.resource));
   }
-  VOW_CHECK(resources.size() == resources_.size(), "{} resources are mentioned, and {} names are held",
+  VOW_CHECK(resources.size() == resources_.size(), "{} resources are referenced, but {} names are interned",
             resources.size(), resources_.size());
-  VOW_CHECK(by_session == by_session_, "the decisions of {} sessions are counted wrongly",
+  VOW_CHECK(by_session == by_session_, "the decision counters of {} sessions are wrong",
             by_session_.size());
-  VOW_CHECK(unfinished == unfinished_, "{} unfinished, {} counted", unfinished, unfinished_);
+  VOW_CHECK(unfinished == unfinished_, "{} decisions are unfinished, but the counter is {}", unfinished, unfinished_);
   std::size_t to_drop = 0;
   for (const auto& [second, slots] : to_drop_) to_drop += slots.size();
-  VOW_CHECK(to_drop == finished, "{} finished, {} to be dropped", finished, to_drop);
+  VOW_CHECK(to_drop == finished, "{} decisions are finished, but {} are queued for dropping", finished, to_drop);
 }
 
 }  // namespace vow::txn

@@ -44,7 +44,7 @@ std::size_t& counter_of(State state, OfSession& session) {
 Answer OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
   const std::optional<Preparation> of = vote.preparation;
   if (const auto known = known_of(vote.xid, of)) {
-    // A read-only branch takes no further part. Its vote counts, whatever is decided meanwhile.
+    // A read-only branch takes no part in phase two, so its vote is valid whatever the decision.
     const Transaction* transaction = table_.find(vote.xid);
     const bool deciding = transaction != nullptr && transaction->state == State::deciding;
     if (deciding && vote.ballot == Ballot::read_only && transaction->names(vote.preparation))
@@ -63,7 +63,7 @@ Answer OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
     if (OpenBranch* branch = find_branch(*transaction, vote.preparation.branch)) {
       return vote_again(vote, *transaction, *branch, now_ms);
     }
-    // The set of branches is fixed without this one. It can never commit, whatever happens to the others.
+    // The set of branches is already fixed, so this branch can never commit.
     if (transaction->state == State::preparing) return {Verdict::rolled_back, Reason::voted_after_commit};
   }
   if (vote.ballot == Ballot::refused) {
@@ -120,7 +120,7 @@ Answer OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t now_
     if (!fixed) return *known;
     const bool only_bit = known->verdict == Verdict::committed && decisions_.find(enlistment.xid) == nullptr;
     if (only_bit) return {Verdict::forgotten, Reason::only_bit_left};
-    // What was done under another enlistment, or another name, is not in the decision and never will be.
+    // Work under another enlistment or branch name is not in the decision, and never will be.
     return is_settled_with(enlistment) ? Answer{Verdict::taken}
                                        : Answer{Verdict::rolled_back, Reason::voted_after_commit};
   }
@@ -162,7 +162,7 @@ bool OpenTransactions::is_settled_with(const Enlistment& enlistment) const {
                          });
     }
   }
-  // The decision on record does not say under which enlistment the branch was prepared.
+  // An applied decision does not record enlistment numbers.
   const Decision* decision = decisions_.find(enlistment.xid);
   return decision != nullptr &&
          std::any_of(decision->branches.begin(), decision->branches.end(), [&](const DecidedBranch& branch) {
@@ -203,7 +203,8 @@ std::optional<Answer> OpenTransactions::objection(const std::string& resource) c
   return std::nullopt;
 }
 
-// What is on its way is not compared name by name: that matters only where the limit is near.
+// Branches of in-flight decisions are counted as if each had a new name. The overestimate matters only near
+// the limit.
 bool OpenTransactions::has_too_many_names(const Transaction& transaction) const {
   const ResourceNames& names = decisions_.resources();
   if (names.size() + branches_ending_ + transaction.branches.size() <= options_.resources_max) return false;
@@ -245,7 +246,7 @@ std::optional<Answer> OpenTransactions::known_of(const Xid& xid, const std::opti
 
 Answer OpenTransactions::of_decision(const Xid& xid, const Decision* decision,
                                      const std::optional<Preparation>& of) const {
-  // Only the bit is left. It says that the transaction was committed, but not with which preparations.
+  // The bit shows that the transaction committed, but not with which preparations.
   if (decision == nullptr) {
     return of ? Answer{Verdict::forgotten, Reason::only_bit_left} : Answer{Verdict::committed};
   }
@@ -270,15 +271,15 @@ Transaction& OpenTransactions::add(const Xid& xid, State state) {
 Answer OpenTransactions::mark(const Xid& xid, Reason reason, std::uint64_t now_ms) {
   const Answer answer =
       reason == Reason::only_read ? Answer{Verdict::nothing_to_commit} : Answer{Verdict::rolled_back, reason};
-  // After the deadline nothing can commit the transaction, with or without a mark.
+  // An expired transaction cannot commit, so it needs no tombstone.
   if (is_past(xid, now_ms)) return {Verdict::rolled_back, Reason::past_deadline};
-  // Nothing can commit this one either, and that will never change.
+  // Neither can a transaction whose timeout exceeds the limit.
   if (xid.timeout_s > options_.timeout_s_max) return {Verdict::rolled_back, Reason::timeout_too_long};
-  // The transaction cannot be committed yet, so it need not be remembered. Whoever asks can ask again.
+  // The transaction cannot commit yet, so it is rejected without an outcome. The caller may retry.
   if (const auto objection = untimely(xid, now_ms)) return *objection;
   const auto session = sessions_.find(xid.session);
   if (session != sessions_.end() && session->second.marks >= share_of(options_.marks_max, marks())) {
-    // One number for the session does what another mark would do. It must not end what is yet to begin.
+    // Raise the session's watermark instead. It must not cover transactions that have yet to begin.
     if (xid.begin_ms > now_ms) return {Verdict::unknown};
     std::uint64_t& through_ms = ended_through_ms_[xid.session];
     if (!VOW_INJECTED_BUG(marks_evicted)) through_ms = std::max(through_ms, xid.begin_ms);
@@ -294,7 +295,7 @@ Answer OpenTransactions::mark(const Xid& xid, Reason reason, std::uint64_t now_m
 
 void OpenTransactions::count_in(const Xid& xid, State state) {
   ++counts_[static_cast<std::size_t>(state)];
-  if (xid.decided_in() != own_term_) return;  // of a session of an earlier leader
+  if (xid.decided_in() != own_term_) return;  // the session belongs to an earlier term
   ++counter_of(state, sessions_[xid.session]);
 }
 
@@ -307,7 +308,7 @@ void OpenTransactions::count_out(const Xid& xid, State state) {
 }
 
 void OpenTransactions::bound_marks(std::uint64_t now_ms) {
-  // For this long a session may have new marks of its own, before it is ended through again.
+  // Minimum interval between increases of a session's watermark. The session may add tombstones meanwhile.
   constexpr std::uint64_t pause_ms = 1'000;
   const std::size_t max = share_of(options_.marks_max, marks());
   if (marks() > max) {
@@ -317,7 +318,7 @@ void OpenTransactions::bound_marks(std::uint64_t now_ms) {
       if (through_ms + pause_ms <= now_ms) through_ms = now_ms;
     }
   }
-  // By then, every transaction that such a number covers has passed its deadline.
+  // A watermark can be dropped once every transaction that it covers has expired.
   const std::uint64_t timeout_ms_max = options_.timeout_s_max * std::uint64_t{1'000};
   std::erase_if(ended_through_ms_, [&](const auto& one) { return one.second + timeout_ms_max < now_ms; });
 }
@@ -328,7 +329,7 @@ bool OpenTransactions::is_ended_with_session(const Xid& xid) const {
 }
 
 void OpenTransactions::look_round(std::uint64_t now_ms, const IsReachable& is_reachable) {
-  // How many calls it takes to look through the whole table. That is some seconds.
+  // Number of calls per full scan of the table, which takes a few seconds.
   constexpr std::size_t calls = 64;
   if (table_.size() == 0) return;
   std::vector<Xid> due;
@@ -363,7 +364,7 @@ bool OpenTransactions::is_due(const Xid& xid, const Transaction& transaction, st
     case State::rolled_back:
       return is_past(xid, now_ms) || is_ended_with_session(xid);
     case State::rolling_back:
-      // Whoever fills the room for marks, and does not confirm its rollbacks, is not waited for.
+      // Stop waiting early for a session that exceeds its tombstone quota and does not confirm its rollbacks.
       if (is_ended_with_session(xid))
         return now_ms >= xid.begin_ms + options_.unserved_ms_max || !is_served();
       return now_ms >= xid.deadline_ms() + options_.unserved_ms_max && !is_served();

@@ -1,38 +1,37 @@
-// The transactions of one leader's term, in its memory: who voted, and who must still be told. The table is
-// created empty when the term's first entry is applied, and is lost with the leadership. PURE.
+// The leader's in-memory table of transactions: their votes and outstanding phase-two commands. It is created
+// empty when the first entry of the term is applied, and is lost with the leadership.
 //
-//            commit; all that it names have voted          applied             all have confirmed
-//   open ───────────────────────────────────▶ deciding ──────────────▶ committing ──────────────▶ (gone)
-//    │ │                                          ▲
-//    │ │ commit; a named branch is                │ the last awaited vote
-//    │ │ enlisted, and has not voted              │
-//    │ └────────────────────▶ preparing ──────────┘
-//    │                            │
-//    │ rollback, deadline, refusal, or a branch that voted is not named
-//    ▼                            │
-//   rolling_back ◀────────────────┴── also from deciding: it was a step of a saga, which did not want it any more
-//    │ all that were prepared have confirmed
-//    ▼
-//   rolled_back ──deadline──▶ (gone; from the deadline on a commit is refused anyway)
+//             commit; all listed branches voted            applied               all confirmed
+//    open ───────────────────────────────────▶ deciding ──────────────▶ committing ──────────────▶ (removed)
+//     │ │                                          ▲
+//     │ │ commit; a listed branch is               │ last outstanding vote
+//     │ │ enlisted and has not voted               │
+//     │ └────────────────────▶ preparing ──────────┘
+//     │                            │
+//     │ rollback, deadline, refused vote, or a prepared branch is not listed
+//     ▼                            │
+//    rolling_back ◀────────────────┴── also from deciding, if the transaction is an obsolete saga step
+//     │ all prepared branches confirmed
+//     ▼
+//    rolled_back ──deadline──▶ (removed; a commit is rejected from the deadline on)
 //
-//   state        performed by             what holds
-//   open         vote(), enlist()         nothing is proposed; no commit was asked for
-//   preparing    commit()                 the set of preparations is fixed; nothing enlists any more; only the
-//                                         votes of its enlisted branches are awaited
-//   deciding     commit(), vote()         exactly one Decide is proposed, and it holds exactly `branches`; only
-//                                         its own refusal, once applied, leads to rolling_back
-//   committing   decided()                the decision is applied; each branch is commanded until it confirms
-//   rolling_back abort() and its callers  no Decide that counts was ever proposed in this term; none will be
-//   rolled_back  confirm()                as rolling_back; nothing is left to be undone
+//    state         entered by         invariant
+//    open          vote(), enlist()   commit was not requested, and nothing is proposed
+//    preparing     commit()           the set of branches is fixed; only votes of enlisted branches are awaited
+//    deciding      commit(), vote()   exactly one Decide is proposed, with exactly the prepared branches; only
+//                                     its rejection by the state machine leads to rolling_back
+//    committing    decided()          the decision is applied; each branch is sent commit until it confirms
+//    rolling_back  abort()            no effective Decide was or will be proposed in this term
+//    rolled_back   confirm()          as rolling_back, and no branch is left to roll back
 //
-// Transactions in rolling_back and rolled_back are *marks*: they are kept until the deadline and the last
-// confirmation, and never evicted. They are dropped no earlier than is_past() refuses by deadline. If no
-// process is there to confirm, the leader does not wait for ever (look_round).
+// Transactions in rolling_back and rolled_back are abort *tombstones*. They are kept until the last
+// confirmation and until is_expired() would reject a commit anyway, and are never evicted. If no process is
+// available to confirm, the leader eventually stops waiting (sweep()).
 //
-// A session that has more marks than there is room left for, and more than its share, is *ended through* that
-// moment: every transaction that it had begun by then, and in which nobody has voted, is rolled back. One
-// number then replaces its marks, for as long as any of them would have been kept. So no client can fill the
-// table with transactions that it rolls back, and nobody is refused for want of room for marks.
+// A session that exceeds its share of tombstones gets an *abort watermark*: every transaction that it began
+// up to that time and that has no votes is rolled back. This one timestamp replaces its tombstones for as
+// long as any of them would have been kept. A client therefore cannot fill the table with rollbacks, and no
+// request is rejected for lack of tombstone capacity.
 #pragma once
 
 #include <algorithm>
@@ -64,20 +63,20 @@ struct Vote {
   Preparation preparation;
   std::string resource;
   Ballot ballot = Ballot::prepared;
-  SessionNumber session;         // who voted, and may hold the connection; 0: nobody that polls
-  std::uint64_t enlistment = 0;  // for an enlisted branch: the number of its enlistment
+  SessionNumber session;         // the voter, which may hold the connection; 0 if it does not poll
+  std::uint64_t enlistment = 0;  // the enlistment number, if the branch is enlisted
 };
 
-// A branch that several calls share: it votes when commit asks it to.
+// A branch that several calls share. It votes when it receives a prepare command.
 struct Enlistment {
   Xid xid;
   BranchName branch;
   std::string resource;
   SessionNumber session;
-  std::uint64_t enlistment = 0;  // drawn by the instance that holds it; another number is another attempt
+  std::uint64_t enlistment = 0;  // chosen by the instance that holds the branch; differs for each attempt
 };
 
-// What one branch is to be told; or, since they reach participants in the same way, that a step of a saga is to be done or undone.
+// The action of a command to a participant. Saga steps are delivered in the same way as phase two.
 enum class Action : std::uint8_t { prepare = 1, commit = 2, rollback = 3, do_step = 4, undo_step = 5 };
 [[nodiscard]] std::string_view name(Action action);
 [[nodiscard]] constexpr bool is_of_saga(Action action) { return action >= Action::do_step; }
@@ -85,39 +84,39 @@ enum class Action : std::uint8_t { prepare = 1, commit = 2, rollback = 3, do_ste
 struct Instruction {
   Action action = Action::commit;
   Xid xid;
-  Preparation preparation;  // prepare: without a nonce
+  Preparation preparation;  // has no nonce for prepare
   std::string resource;
-  SessionNumber session;  // who voted or enlisted
+  SessionNumber session;  // the session that voted or enlisted
 };
 
-// Who asks about an outcome.
+// The role of a caller that queries an outcome.
 enum class Asker : std::uint8_t {
-  involved,  // a branch with prepared state, or the initiator ending its transaction: settles what is unseen
-  watcher,   // anyone else: settles nothing
+  involved,  // a prepared branch, or the initiator while finishing; aborts an unseen transaction
+  watcher,   // any other caller; the query has no effect
 };
 
 struct OpenOptions {
-  // Sessions share the next four: share_of().
+  // The next four limits are shared among sessions; see session_quota().
   std::size_t open_max = 200'000;           // open, preparing, deciding
-  std::size_t marks_max = 1'000'000;        // rolling_back and rolled_back
-  std::size_t decisions_max = 20'000'000;   // on record; finished ones until their deadline and a grace
+  std::size_t marks_max = 1'000'000;        // rolling_back, rolled_back
+  std::size_t decisions_max = 20'000'000;   // retained decisions, including finished ones
   std::size_t undelivered_max = 4'000'000;  // committing
   std::size_t branches_max = 256;
   std::size_t resources_max = 65'536;
   std::uint32_t timeout_s_max = 24 * 3600;
-  std::uint64_t ahead_ms_max = 5'000;  // how far in the future a transaction may begin
-  // How long after its deadline a rollback waits for a process that can carry it out.
+  std::uint64_t ahead_ms_max = 5'000;  // how far in the future a begin time may be
+  // Time after its deadline for which a rollback waits for a process that can execute it.
   std::uint64_t unserved_ms_max = 60'000;
 };
 
-// When something happened to a transaction, for people. It counts from the transaction's beginning, to be small.
+// The time of a transaction event, for display. It is stored as an offset from the begin time to save space.
 class EventTime {
  public:
   EventTime() = default;
   EventTime(const Xid& of, std::uint64_t now_ms)
       : after_ms_(static_cast<std::uint32_t>(
             std::min<std::uint64_t>(now_ms - std::min(now_ms, of.begin_ms), unknown))) {}
-  // 0: it is not known.
+  // Returns 0 if the time is unknown.
   [[nodiscard]] std::uint64_t ms(const Xid& of) const {
     return after_ms_ == unknown ? 0 : of.begin_ms + after_ms_;
   }
@@ -129,8 +128,8 @@ class EventTime {
 
 struct OpenBranch {
   enum class Standing : std::uint8_t {
-    enlisted,   // several calls share it; its vote is still to come
-    preparing,  // as enlisted, and it has been told to prepare
+    enlisted,   // shared by several calls; has not voted yet
+    preparing,  // enlisted, and was sent a prepare command
     prepared,
     read_only,
     refused,
@@ -147,23 +146,23 @@ struct OpenBranch {
   [[nodiscard]] bool awaits_vote() const {
     return standing == Standing::enlisted || standing == Standing::preparing;
   }
-  // It has work that must be committed or rolled back.
+  // Returns whether the branch has work that must be committed or rolled back.
   [[nodiscard]] bool holds_work() const { return awaits_vote() || standing == Standing::prepared; }
 };
 
-// A transaction has an outcome, or its last branch has finished. Somebody may be waiting for this.
+// Notification that a transaction has an outcome, or that its last branch has finished.
 struct Settled {
   Xid xid;
   Answer answer;
-  bool finished = false;                  // no branch is left that will confirm
-  std::vector<OpenBranch> branches = {};  // if finished: its branches
+  bool finished = false;                  // no further confirmation is expected
+  std::vector<OpenBranch> branches = {};  // set only if finished
   EventTime decided{};
 };
 
 struct Transaction {
   State state = State::open;
-  Reason reason = Reason::none;  // rolling_back, rolled_back: why
-  bool is_of_saga = false;  // begins sagas, or is a step of one: it needs a decision, even without a branch
+  Reason reason = Reason::none;  // set in rolling_back and rolled_back
+  bool is_of_saga = false;  // starts sagas or is a saga step, so it needs a decision even without branches
   EventTime decided{};
   std::vector<OpenBranch> branches;
 
@@ -174,7 +173,7 @@ struct Transaction {
     decided = {};
     branches.clear();
   }
-  // How many branches have not confirmed the outcome yet. Before there is one, how many will have to.
+  // Returns the number of branches that have yet to confirm the outcome.
   [[nodiscard]] std::uint32_t unfinished() const;
   [[nodiscard]] bool names(const Preparation& preparation) const;
   [[nodiscard]] bool awaits_votes() const;
@@ -185,45 +184,44 @@ class OpenTransactions {
   OpenTransactions(const OpenOptions& options, Term own_term, const Decisions& decisions)
       : options_(options), own_term_(own_term), decisions_(decisions) {}
 
-  // The time of the events that follow. It is shown to people, and decides nothing.
+  // Sets the time of subsequent events. It is used only for display.
   void set_event_time(std::uint64_t now_ms) { event_ms_ = now_ms; }
 
-  // These calls answer at once. commit() answers `pending` while the decision is on its way, and a Settled
-  // then reports the outcome. `now_ms` is the time of the term clock.
+  // These calls respond immediately. commit() returns `pending` while the decision is in flight, and a
+  // Settled reports the outcome later. `now_ms` comes from the term clock.
   [[nodiscard]] Answer vote(const Vote& vote, std::uint64_t now_ms);
   [[nodiscard]] Answer enlist(const Enlistment& enlistment, std::uint64_t now_ms);
   [[nodiscard]] Answer commit(const Xid& xid, std::vector<Preparation> named, std::uint64_t now_ms,
                               bool is_of_saga = false);
   [[nodiscard]] Answer rollback(const Xid& xid, std::uint64_t now_ms);
-  // The outcome of a transaction, or of one preparation in it.
+  // Returns the outcome of a transaction, or of one of its preparations.
   [[nodiscard]] Answer outcome(const Xid& xid, const std::optional<Preparation>& of, Asker asker,
                                std::uint64_t now_ms);
-  // The branch has durably done what the outcome requires. Repeated and unknown confirmations are ignored.
+  // Records that a branch has durably committed or rolled back. Ignores duplicate and unknown confirmations.
   void confirm(const Xid& xid, const Preparation& preparation, Action action);
-  // The Decide that was proposed is applied.
+  // Starts phase two after the proposed Decide was applied.
   void decided(const Xid& xid);
-  // The Decide that was proposed is applied, and counts for nothing.
+  // Rolls back a transaction whose proposed Decide was rejected by the state machine.
   void refused(const Xid& xid);
-  // Takes up a decision of an earlier term that no new leader has finished yet.
+  // Resumes phase two for an unfinished decision of an earlier term.
   void resume(const Decision& decision);
-  // A record by which an operator ended the branch was applied. The branch counts as confirmed.
+  // Treats a branch as confirmed after a ForceBranch command was applied.
   void force(const Xid& xid, const BranchName& branch);
-  // Deals with deadlines that have passed.
+  // Processes expired deadlines.
   void tick(std::uint64_t now_ms);
-  // Looks through the table, a part at each call, for what tick() does not see: deadlines that were far away,
-  // marks that are not needed any more because their session was ended, and rollbacks that are long past
-  // their deadline and that no process is there to carry out. A process that comes back with such a branch
-  // asks for the outcome, and can be answered without a mark.
+  // sweep() scans part of the table on each call for cases that tick() misses: distant deadlines, tombstones
+  // covered by an abort watermark, and rollbacks long past their deadline that no process can execute. A
+  // process that returns with such a branch queries the outcome, which then needs no tombstone.
   using IsReachable = std::function<bool(const OpenBranch&)>;
   void look_round(std::uint64_t now_ms, const IsReachable& is_reachable);
-  // All sessions of this term up to `last` have been opened.
+  // Records that all sessions of this term up to `last` have been opened.
   void sessions_opened(SessionNumber last) { last_session_ = nth_of(last); }
 
   struct Output {
-    std::vector<Decide> propose;  // stamped; to be replicated at once
+    std::vector<Decide> propose;  // to be proposed immediately
     std::vector<Instruction> instruct;
     std::vector<Settled> settled;
-    std::vector<Xid> finished;  // to be written in a Finish record later
+    std::vector<Xid> finished;  // to be included in a later Finish command
     [[nodiscard]] bool empty() const {
       return propose.empty() && instruct.empty() && settled.empty() && finished.empty();
     }
@@ -237,11 +235,11 @@ class OpenTransactions {
     return count(State::open) + count(State::preparing) + count(State::deciding);
   }
   [[nodiscard]] std::size_t marks() const { return count(State::rolling_back) + count(State::rolled_back); }
-  // The session was ended through a moment after the transaction began. For a transaction that is in the
-  // table, this says nothing about the outcome.
+  // Returns whether the transaction began at or before its session's abort watermark. This does not determine
+  // the outcome of a transaction that is in the table.
   [[nodiscard]] bool is_ended_with_session(const Xid& xid) const;
   [[nodiscard]] std::size_t size() const { return table_.size(); }
-  // For lists, which read the table a part at a time.
+  // Listings read the table one page at a time.
   [[nodiscard]] std::size_t parts() const { return table_.parts(); }
   template <class Each>  // (Xid, Transaction)
   void for_each_in(std::size_t part, Each each) const {
@@ -250,22 +248,23 @@ class OpenTransactions {
   [[nodiscard]] Term own_term() const { return own_term_; }
   void check_invariants() const;
 
-  // The refusal, if such a transaction cannot exist yet.
+  // Returns a rejection if the xid cannot exist yet: its begin time is in the future or its session is
+  // unknown.
   [[nodiscard]] std::optional<Answer> untimely(const Xid& xid, std::uint64_t now_ms) const;
 
  private:
-  // The refusal of a transaction that was never heard of, if there is a reason for one.
+  // Returns a rejection if a new transaction or resource is invalid or exceeds a limit.
   [[nodiscard]] std::optional<Answer> objection(const Xid& xid, std::uint64_t now_ms) const;
   [[nodiscard]] std::optional<Answer> objection(const std::string& resource) const;
-  // How much of a limit one session may use: as much as it leaves for the others, and its share even if
-  // others have left it nothing.
+  // Returns how much of a limit one session may use: the amount that remains free, but at least an equal
+  // share.
   [[nodiscard]] std::size_t share_of(std::size_t max, std::size_t used) const;
-  // Its decision would put more names of resources on record than are allowed.
+  // Returns whether the transaction's decision would exceed the limit on resource names.
   [[nodiscard]] bool has_too_many_names(const Transaction& transaction) const;
-  // A decision, proposed or on record, includes the work that was done under this enlistment.
+  // Returns whether a proposed or applied decision includes the work of this enlistment.
   [[nodiscard]] bool is_settled_with(const Enlistment& enlistment) const;
-  // The answer if it is the same whoever asks: the outcome is final or on its way, or another node knows it.
-  // None for open and unseen transactions.
+  // Returns the response if it is independent of the caller: the outcome is final or pending, or another node
+  // must be queried. Returns nullopt for open and unseen transactions.
   [[nodiscard]] std::optional<Answer> known_of(const Xid& xid, const std::optional<Preparation>& of) const;
   [[nodiscard]] Answer of_decision(const Xid& xid, const Decision* decision,
                                    const std::optional<Preparation>& of) const;
@@ -285,7 +284,6 @@ class OpenTransactions {
   Answer mark(const Xid& xid, Reason reason, std::uint64_t now_ms);
   Answer vote_again(const Vote& vote, Transaction& transaction, OpenBranch& branch, std::uint64_t now_ms);
   void vote_first(const Vote& vote, Transaction& transaction) const;
-  // How a transaction ends.
   Answer abort(const Xid& xid, Transaction& transaction, Reason reason);
   Answer decide(const Xid& xid, Transaction& transaction, std::uint64_t now_ms);
   void prepare(const Xid& xid, Transaction& transaction);
@@ -301,22 +299,22 @@ class OpenTransactions {
   std::uint64_t event_ms_ = 0;
   SlotMap<Xid, Transaction> table_;
   std::array<std::size_t, 6> counts_{};
-  std::size_t branches_ending_ = 0;  // of all transactions that are being prepared or decided
+  std::size_t branches_ending_ = 0;  // branches of transactions in preparing or deciding
   struct OfSession {
     std::size_t undecided = 0;
     std::size_t marks = 0;
     std::size_t committing = 0;
     bool operator==(const OfSession&) const = default;
   };
-  std::unordered_map<std::uint32_t, OfSession> sessions_;              // those that have any of them
+  std::unordered_map<std::uint32_t, OfSession> sessions_;              // only sessions with a nonzero counter
   std::unordered_map<std::uint32_t, std::uint64_t> ended_through_ms_;  // by session
-  // Transactions by the time at which their deadlines pass, in steps of due_step_ms; each is in the step
-  // after its deadline. It stays there even if it ends earlier, so long timeouts are left to look_round().
+  // Transactions by deadline, in buckets of bucket_ms. Each is in the bucket after its deadline and stays
+  // there even if it finishes earlier, so long timeouts are left to sweep().
   static constexpr std::uint64_t due_step_ms = 64;
   static constexpr std::uint32_t due_timeout_s_max = 900;
   std::map<std::uint64_t, std::vector<Xid>> due_;
-  std::uint64_t due_through_ = 0;  // the last step that was taken
-  std::size_t next_part_ = 0;      // the part of the table that is looked through next
+  std::uint64_t due_through_ = 0;  // the last bucket processed
+  std::size_t next_part_ = 0;      // the page that sweep() scanned last
   Output output_;
 };
 

@@ -29,8 +29,8 @@ Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied
   if (decisions.cell() == 0) return {Known::ask_leader};
   if (!decisions.is_ours(xid) && !VOW_INJECTED_BUG(answers_for_other_cell)) return {Known::not_ours};
   const bool decides = leading != nullptr && xid.decided_in() == leading->own_term();
-  // What this leader has not decided yet, no other node has decided. (This comes first because most calls are
-  // about such transactions.)
+  // No other node can have decided a transaction that this leader has not. This check comes first because it
+  // is the common case.
   const Transaction* transaction = decides ? leading->find(xid) : nullptr;
   if (transaction != nullptr && transaction->state != State::committing)
     return {known_as(transaction->state)};
@@ -38,7 +38,7 @@ Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied
   if (const Decision* decision = decisions.find(xid)) return {Known::committed, decision};
   VOW_CHECK(transaction == nullptr, "{} is committing without a decision", to_string(xid));
   if (decisions.has_bit(xid)) return {Known::committed};
-  // A follower may not have applied yet the record that sets back a term's time, and with it the horizon.
+  // A follower may not yet have applied the ResetTime command of a term, which lowers the horizon.
   const bool knows_horizon = decides || xid.decided_in() < last_applied;
   if (knows_horizon && decisions.is_beyond_horizon(xid)) return {Known::forgotten};
   if (xid.decided_in() < last_applied) return {Known::rolled_back};

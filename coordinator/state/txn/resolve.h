@@ -1,17 +1,17 @@
-// The one function that says what is known of a transaction. Every call is built on it.
+// Determines the status of a transaction. Every request starts with resolve().
 //
-//   known                                                            answer
-//   the cell itself is not known yet (a member that has just joined)  ask_leader
-//   another cell, or an incarnation not adopted here                 not_ours
-//   a decision on record, or its bit                                 committed
-//   its deadline is before the horizon, and neither                  forgotten (a follower: of earlier terms)
-//   its term is below the last applied entry's, and neither          rolled_back, for ever
-//   own term, leading: in the table                                  open, deciding or aborting
-//   own term, leading: not in the table, its session ended since      rolled_back, until its deadline
-//   own term, leading: not in the table                              unseen
-//   own term without leading, or a higher term                       ask_leader
+//    condition                                                    status
+//    the cluster id is not known yet (a member that just joined)  not_leader
+//    another cluster, or an incarnation that was not adopted      wrong_cluster
+//    a decision or its bit exists                                 committed
+//    neither, and the deadline is before the horizon              forgotten (on a follower: earlier terms only)
+//    neither, and the term is below that of the last applied      rolled_back, permanently
+//    leader of the xid's term: in the table                       open, deciding or rolling_back
+//    leader of the xid's term: absent, below the abort watermark  below_watermark (rolled back)
+//    leader of the xid's term: absent                             unseen
+//    a follower in the xid's term, or the xid's term is higher    not_leader
 //
-// docs/protocol.md explains why these answers never change ("Why an answer never changes").
+// See "Why an outcome never changes" in docs/protocol.md.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ enum class Known : std::uint8_t {
   forgotten,
   open,  // or preparing
   deciding,
-  aborting,  // rolling_back or rolled_back
+  aborting,  // rolling_back or rolled_back in this term
   ended_with_session,
   unseen,
   ask_leader,
@@ -36,14 +36,15 @@ enum class Known : std::uint8_t {
 
 struct Resolution {
   Known known = Known::ask_leader;
-  const Decision* decision = nullptr;  // committed: null if only its bit is left
+  const Decision* decision = nullptr;  // set if committed, unless the decision was compacted to a bit
 };
 
-// `leading` is the table of the term that this node leads, if it has applied an entry of its own; else null.
+// `leader` is this node's table if it is the leader and has applied an entry of its own term, or else null.
 [[nodiscard]] Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied,
                                  const OpenTransactions* leading);
 
-// What a node that does not lead can say of a transaction, or of one preparation in it: only what is final.
+// Returns a follower's response for a transaction or one of its preparations. Followers report only final
+// outcomes.
 [[nodiscard]] Answer answer_without_leading(const Xid& xid, const std::optional<Preparation>& of,
                                             const Decisions& decisions, Term last_applied);
 

@@ -1,7 +1,7 @@
-// Resource names by number, so that a million branches need not repeat them.
+// Interns resource names, so that branches store a number instead of a string.
 //
-// A name is kept for as long as a branch on record mentions it. Then its number is given to another name. So
-// the numbers are valid on this replica only: one that loaded a snapshot in between may have other numbers.
+// Names are reference-counted and their numbers are reused. Numbers are local to a replica: one that was
+// restored from a snapshot may assign them differently.
 #pragma once
 
 #include <cstdint>
@@ -17,17 +17,17 @@ namespace vow::txn {
 
 class ResourceNames {
  public:
-  // One more branch mentions it.
+  // Adds a reference to the name and returns its number.
   ResourceNumber acquire(const std::string& name) {
     const auto [at, is_new] = numbers_.try_emplace(name, ResourceNumber());
     if (is_new) at->second = take_free(name);
     ++used(at->second).mentions;
     return at->second;
   }
-  // One fewer branch mentions it.
+  // Removes a reference.
   void release(ResourceNumber number) {
     Used& resource = used(number);
-    VOW_CHECK(resource.mentions > 0, "no branch mentions resource {}", static_cast<std::size_t>(number));
+    VOW_CHECK(resource.mentions > 0, "resource {} has no references", static_cast<std::size_t>(number));
     if (--resource.mentions > 0) return;
     numbers_.erase(resource.name);
     resource.name.clear();
@@ -35,13 +35,12 @@ class ResourceNames {
   }
   [[nodiscard]] const std::string& name(ResourceNumber number) const {
     const auto nth = static_cast<std::size_t>(number);
-    VOW_CHECK(nth < names_.size() && names_[nth].mentions > 0, "no resource has number {}", nth);
+    VOW_CHECK(nth < names_.size() && names_[nth].mentions > 0, "unknown resource number {}", nth);
     return names_[nth].name;
   }
   [[nodiscard]] bool knows(const std::string& name) const { return numbers_.contains(name); }
-  // How many are in use.
   [[nodiscard]] std::size_t size() const { return numbers_.size(); }
-  // By number; empty where a number is free.
+  // Returns the names indexed by number. Unused numbers have an empty name.
   [[nodiscard]] std::vector<std::string> all() const {
     std::vector<std::string> names;
     names.reserve(names_.size());

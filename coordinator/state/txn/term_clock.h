@@ -1,6 +1,6 @@
-// The clock by which a leader judges deadlines. It starts no lower than the last stamp in the log and then
-// runs with the machine's monotonic clock. So it never goes back within a term, whatever happens to the wall
-// clock, and hardly ever from one term to the next.
+// The clock that a leader uses for deadlines. It starts no lower than the last timestamp in the log and then
+// follows the monotonic clock. It therefore never goes back within a term, whatever the wall clock does, and
+// rarely between terms.
 #pragma once
 
 #include <algorithm>
@@ -14,9 +14,9 @@ using vow::Moment;
 
 class TermClock {
  public:
-  // A leader hands over if its wall clock has moved away from the term clock by more than this since the term
-  // began. If the term had to begin ahead of the wall clock, that distance does not count: the next term
-  // would have to begin there too, and every leader would hand over again.
+  // A leader transfers leadership if its wall clock drifts further than this from the term clock. An initial
+  // offset does not count: the next term would start with the same offset, and every leader would step down
+  // in turn.
   static constexpr std::uint64_t drift_ms_max = 5'000;
 
   TermClock(Moment now, std::uint64_t last_stamp_ms)
@@ -36,7 +36,7 @@ class TermClock {
  private:
   std::uint64_t started_at_ms_;
   std::uint64_t start_ms_;
-  std::uint64_t ahead_ms_;  // of the wall clock, at the start
+  std::uint64_t ahead_ms_;  // initial offset from the wall clock
 };
 
 }  // namespace vow::txn

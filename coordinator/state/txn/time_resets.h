@@ -1,6 +1,6 @@
-// Remembers when the log's time was set back. A clock that was years ahead may have stamped the log; then all
-// deadlines and the horizon of that time lie in the future. But all transactions of earlier terms are over,
-// so they count as past from the moment to which the time was set.
+// Records when the replicated time was set back. If a clock that was years ahead wrote timestamps to the log,
+// the deadlines and horizon of that period lie in the future. Transactions of earlier terms can no longer
+// commit, so they count as expired from the time of the reset.
 #pragma once
 
 #include <algorithm>
@@ -12,9 +12,9 @@
 namespace vow::txn {
 
 struct TimeReset {
-  Term before;                   // concerns transactions of earlier terms than this
-  std::uint64_t at_ms = 0;       // what the time was set to
-  std::uint64_t horizon_ms = 0;  // as it was until then
+  Term before;                   // the reset applies to transactions of earlier terms
+  std::uint64_t at_ms = 0;       // the new time
+  std::uint64_t horizon_ms = 0;
 
   bool operator==(const TimeReset&) const = default;
 };
@@ -24,7 +24,7 @@ class TimeResets {
   void add(const TimeReset& reset) { all_.push_back(reset); }
   [[nodiscard]] const std::vector<TimeReset>& all() const { return all_; }
 
-  // The moment from which the transaction counts as past: its deadline, or an earlier one after a reset.
+  // Returns the time from which the transaction counts as expired: its deadline, or an earlier reset.
   [[nodiscard]] std::uint64_t past_from_ms(const Xid& xid) const {
     std::uint64_t past_ms = xid.deadline_ms();
     for (const TimeReset& reset : all_) {
@@ -32,7 +32,7 @@ class TimeResets {
     }
     return past_ms;
   }
-  // Whether the transaction is older than the horizon, either the current one or that of its own time.
+  // Returns whether the transaction is older than the current horizon, or than the horizon before a reset.
   [[nodiscard]] bool is_beyond(std::uint64_t horizon_ms, const Xid& xid) const {
     std::uint64_t past_ms = xid.deadline_ms();
     for (const TimeReset& reset : all_) {
@@ -44,7 +44,7 @@ class TimeResets {
   }
 
  private:
-  std::vector<TimeReset> all_;  // in the order of their terms; nearly always empty
+  std::vector<TimeReset> all_;  // ordered by term; almost always empty
 };
 
 }  // namespace vow::txn

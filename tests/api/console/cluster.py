@@ -195,7 +195,7 @@ class Cell(contextlib.ExitStack):
 
     def start_saga(self, name, steps, input={}):
         at = f"POST http://{address_of(self.steps.socket)}"
-        retry = {"attempts": 1000, "first_pause": "500ms", "longest_pause": "4s"}
+        retry = {"max_attempts": 1000, "first_pause": "500ms", "longest_pause": "4s"}
         steps = [{"name": each, "call": f"{at}/{each}", "compensate": f"{at}/undo", "retry": retry} for each in steps]
         xid = self.begin()
         saga = {"name": name, "steps": steps, "input": input}

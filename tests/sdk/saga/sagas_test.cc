@@ -283,7 +283,7 @@ TEST_F(SagasInSqlite, AreRefusedWithTheirTransactionIfTheyAreWrong) {
     });
     FAIL() << "it was committed";
   } catch (const rolled_back& why) {
-    EXPECT_THAT(why.what(), ::testing::HasSubstr("step \"a\" does not say whom to call"));
+    EXPECT_THAT(why.what(), ::testing::HasSubstr("step \"a\" has no \"call\""));
     EXPECT_FALSE(why.retryable());
   }
   EXPECT_EQ(this->cents(), "0");

@@ -145,7 +145,7 @@ TEST_F(DrivenSagas, LeaveAStepThatTakesLongToTheProcessThatHasIt) {
 // Perhaps the step has killed it. So the next process does not get the step at once, and then the next.
 TEST_F(DrivenSagas, TakeASilentProcessForAnErrorOfTheStepThatItHad) {
   const sagas::SagaId id =
-      start(R"({"name": "hotel", "call": "hotels/book", "retry": {"attempts": 2, "first_pause": "1s"}})");
+      start(R"({"name": "hotel", "call": "hotels/book", "retry": {"max_attempts": 2, "first_pause": "1s"}})");
   const auto die = [&] {
     const auto victim = open_session({{"hotels/book"}});
     ASSERT_EQ(told(poll(victim)).size(), 1u);
@@ -162,7 +162,7 @@ TEST_F(DrivenSagas, TakeASilentProcessForAnErrorOfTheStepThatItHad) {
 }
 
 TEST_F(DrivenSagas, AreAFindingWhileAStepOrItsUndoingFailsAgainAndAgain) {
-  const sagas::SagaId id = start(R"({"name": "hotel", "call": "hotels/book", "retry": {"attempts": 100}})");
+  const sagas::SagaId id = start(R"({"name": "hotel", "call": "hotels/book", "retry": {"max_attempts": 100}})");
   const auto service = open_session({{"hotels/book"}});
   for (const bool undoes : {false, true}) {
     for (std::uint32_t errors = 0, polls = 0; errors < sagas::Attempts::several_errors && polls < 2'000;
@@ -222,7 +222,7 @@ TEST_F(DrivenSagas, TellAParticipantNothingThatCannotBe) {
   EXPECT_THAT(poll(service).commands, IsEmpty());
   EXPECT_THAT(told(poll(service)), ElementsAre("undo hotel null"));
   EXPECT_EQ(shown(id).reason,
-            R"(step flight refused: "$.steps.hotel.room" leads nowhere: there is no "room")");
+            R"(step flight refused: cannot resolve "$.steps.hotel.room": "room" not found)");
 }
 
 // The same step, when it is uncertain whether it has begun.

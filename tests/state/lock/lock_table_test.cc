@@ -1,4 +1,5 @@
-// Who gets a lock, and when. Every record goes through its bytes, and the state through a snapshot after each.
+// Tests of the lock table. Every command is encoded and decoded, and the state is restored from a snapshot
+// after each.
 #include "coordinator/state/lock/lock_table.h"
 
 #include <gmock/gmock.h>
@@ -57,14 +58,14 @@ class LocksTest : public ::testing::Test {
   const LeaseId cat = open();
 };
 
-TEST_F(LocksTest, AreGrantedInTheOrderOfRequestsAndWakeOneAtATime) {
+TEST_F(LocksTest, GrantsInFifoOrder) {
   for (const LeaseId each : {ann, cat, bob}) take({each, 1}, "job");
   EXPECT_THAT(holders("job"), ElementsAre(ann));
   EXPECT_THAT(apply(Release{{ann, 1}}).changed, ElementsAre(Request{ann, 1}, Request{cat, 1}));
   EXPECT_THAT(holders("job"), ElementsAre(cat));
 }
 
-TEST_F(LocksTest, HaveTokensThatRiseAlthoughTheNameWasForgottenAndTheClockWentBack) {
+TEST_F(LocksTest, TokensIncreaseAfterReleaseAndClockRegression) {
   apply(Acquire{.stamp_ms = 5'000, .request = {ann, 1}, .name = "job"});
   const std::uint64_t first = token({ann, 1});
   apply(Release{{ann, 1}});
@@ -73,7 +74,7 @@ TEST_F(LocksTest, HaveTokensThatRiseAlthoughTheNameWasForgottenAndTheClockWentBa
   EXPECT_GT(token({ann, 2}), first);
 }
 
-TEST_F(LocksTest, HaveHigherTokensInACellThatIsFoundedLater) {
+TEST_F(LocksTest, TokensAreHigherInNewCluster) {
   for (std::uint64_t n = 1; n <= 20; ++n)
     apply(Acquire{.stamp_ms = 5'000, .request = {ann, n}, .name = std::to_string(n)});
   const std::uint64_t old = token({ann, 20});
@@ -83,29 +84,29 @@ TEST_F(LocksTest, HaveHigherTokensInACellThatIsFoundedLater) {
   EXPECT_GT(token({later, 1}), old);
 }
 
-TEST_F(LocksTest, AreSharedUpToTheFirstExclusiveRequest) {
+TEST_F(LocksTest, SharesUpToFirstExclusiveRequest) {
   share({ann, 1}, "job");
   take({bob, 1}, "job");
   share({cat, 1}, "job");
-  EXPECT_THAT(holders("job"), ElementsAre(ann)) << "else readers could keep a writer waiting for ever";
+  EXPECT_THAT(holders("job"), ElementsAre(ann)) << "readers must not starve a writer";
   apply(Release{{bob, 1}});
   EXPECT_THAT(holders("job"), ElementsAre(ann, cat));
   EXPECT_EQ(token({ann, 1}), token({cat, 1}));
 }
 
-TEST_F(LocksTest, AreNotGrantedToALateCopyOfARequest) {
+TEST_F(LocksTest, IgnoresDuplicateRequest) {
   take({ann, 1}, "job");
   const Acquire attempt{.request = {bob, 1}, .name = "job", .queues = false};
   EXPECT_EQ(apply(attempt).kind, Kind::busy);
   apply(Release{{ann, 1}});
   apply(Release{{cat, 1}});
   EXPECT_EQ(take({ann, 1}, "job").kind, Kind::nothing) << "it was released";
-  EXPECT_EQ(apply(attempt).kind, Kind::nothing) << "it was refused";
-  EXPECT_EQ(take({cat, 1}, "job").kind, Kind::nothing) << "it was withdrawn before it came";
+  EXPECT_EQ(apply(attempt).kind, Kind::nothing) << "it was rejected";
+  EXPECT_EQ(take({cat, 1}, "job").kind, Kind::nothing) << "it was canceled before it arrived";
   EXPECT_THAT(holders("job"), IsEmpty());
 }
 
-TEST_F(LocksTest, EndWithTheirLease) {
+TEST_F(LocksTest, ReleasesLocksWhenLeaseEnds) {
   take({ann, 1}, "job");
   take({ann, 2}, "job");
   take({bob, 1}, "job");
@@ -116,7 +117,7 @@ TEST_F(LocksTest, EndWithTheirLease) {
   EXPECT_EQ(take({ann, 3}, "other").kind, Kind::no_lease);
 }
 
-TEST_F(LocksTest, OfATransactionAreReleasedByTheLeaderAlone) {
+TEST_F(LocksTest, OnlyLeaderReleasesTransactionLock) {
   take_in(1, {ann, 1}, "job");
   apply(Release{{ann, 1}});
   EXPECT_EQ(apply(Revoke{"job", token({ann, 1}), "why"}).kind, Kind::nothing);
@@ -126,7 +127,7 @@ TEST_F(LocksTest, OfATransactionAreReleasedByTheLeaderAlone) {
   EXPECT_THAT(holders("job"), IsEmpty());
 }
 
-TEST_F(LocksTest, AreRevokedOnlyUnderTheTokenThatTheOperatorSaw) {
+TEST_F(LocksTest, RevokesOnlyMatchingToken) {
   share({ann, 1}, "job");
   share({bob, 7}, "job");
   take({cat, 1}, "job");
@@ -136,7 +137,7 @@ TEST_F(LocksTest, AreRevokedOnlyUnderTheTokenThatTheOperatorSaw) {
   EXPECT_THAT(state->locks().revoked_of(cat), IsEmpty());
 }
 
-TEST_F(LocksTest, AreRefusedToWhoWouldWaitForItself) {
+TEST_F(LocksTest, DetectsDeadlock) {
   take({ann, 1}, "a");
   take({bob, 1}, "b");
   take({cat, 1}, "c");
@@ -147,21 +148,21 @@ TEST_F(LocksTest, AreRefusedToWhoWouldWaitForItself) {
   EXPECT_EQ(take({cat, 3}, "a").kind, Kind::done) << "another thread of the process may wait";
 }
 
-TEST_F(LocksTest, AreRefusedToAReaderThatWouldWaitForItselfBehindAWriter) {
+TEST_F(LocksTest, DetectsReaderDeadlockBehindWriter) {
   share({ann, 1}, "a");
   EXPECT_EQ(share({ann, 2}, "a", {1}).kind, Kind::done);
   take({bob, 1}, "a");
   EXPECT_EQ(share({ann, 3}, "a", {1}).kind, Kind::deadlock);
 }
 
-TEST_F(LocksTest, AreRefusedToTransactionsThatWouldWaitForEachOther) {
+TEST_F(LocksTest, DetectsDeadlockBetweenTransactions) {
   take_in(1, {ann, 1}, "a");
   take_in(2, {ann, 2}, "b");
   EXPECT_EQ(take_in(1, {ann, 3}, "b").kind, Kind::done);
   EXPECT_THAT(take_in(2, {bob, 1}, "a").cycle, ElementsAre("a", "b"));
 }
 
-TEST(UsedNumbersTest, AreASetThatTakesLittleRoom) {
+TEST(UsedNumbersTest, MatchesModelAndBoundsRanges) {
   Random random(1);
   UsedNumbers used;
   std::set<std::uint64_t> model;

@@ -52,7 +52,7 @@ sagas::Definition trip() {
   return trip;
 }
 
-// Commands as a leader might have them replicated, and some that it would not.
+// Returns random commands, including some that a correct leader would not propose.
 std::vector<Command> some_commands(Random& random, std::size_t count) {
   std::vector<Command> commands{Found{cell, incarnation}};
   std::uint64_t now = 1'000'000;
@@ -120,7 +120,7 @@ std::unique_ptr<Machine> through_snapshot(Machine& machine) {
   return reader.finish();
 }
 
-TEST(Commands, ReadAsTheyWereWritten) {
+TEST(Commands, RoundTrip) {
   Random random(1);
   for (const Command& command : some_commands(random, 2'000)) {
     const auto read = decode(encode(command));
@@ -129,7 +129,7 @@ TEST(Commands, ReadAsTheyWereWritten) {
   }
 }
 
-TEST(Commands, ThatAreCutOrTooLongAreRefused) {
+TEST(Commands, RejectTruncatedOrTrailingBytes) {
   Random random(2);
   for (const Command& command : some_commands(random, 60)) {
     const std::string bytes = encode(command);
@@ -139,11 +139,11 @@ TEST(Commands, ThatAreCutOrTooLongAreRefused) {
   }
 }
 
-TEST(Commands, OfANewerVersionAreRefused) {
+TEST(Commands, RejectUnknownKind) {
   EXPECT_FALSE(decode(std::string("\x63\0\0\0\0", 5)).has_value());
 }
 
-TEST(Machine, CommitsOnceWhatItsTermDecides) {
+TEST(Machine, AppliesDecisionOnceAndOnlyInItsTerm) {
   Machine machine;
   machine.apply(at(1), Found{cell, incarnation});
   EXPECT_EQ(machine.apply(at(2), decide_of(xid_of(1))), Effect::done);
@@ -153,7 +153,7 @@ TEST(Machine, CommitsOnceWhatItsTermDecides) {
   EXPECT_EQ(machine.decisions().find(xid_of(2)), nullptr);
 }
 
-TEST(Machine, BeginsSagasWithTheirTransactionAndOnce) {
+TEST(Machine, StartsSagasOnceWithTheirTransaction) {
   Machine machine;
   machine.apply(at(1), Found{cell, incarnation});
   const txn::Xid xid = xid_of(1);
@@ -163,12 +163,12 @@ TEST(Machine, BeginsSagasWithTheirTransactionAndOnce) {
   EXPECT_EQ(machine.apply(at(3), decide), Effect::done);
   EXPECT_EQ(machine.sagas().size(), 2u);
   EXPECT_EQ(machine.apply(at(4), sagas::TurnBack{{xid, 0}, {std::size_t{0}, "full"}, {}}), Effect::done);
-  EXPECT_EQ(machine.sagas().size(), 1u) << "nothing had happened in it yet";
+  EXPECT_EQ(machine.sagas().size(), 1u) << "the saga had nothing to compensate";
   EXPECT_EQ(machine.apply(at(5), decide), Effect::nothing);
   EXPECT_EQ(machine.sagas().size(), 1u);
 }
 
-TEST(Machine, CommitsATransactionThatIsAStepOnlyIfItsSagaWantsThat) {
+TEST(Machine, CommitsTransactionalStepOnlyIfNeeded) {
   Machine machine;
   machine.apply(at(1), Found{cell, incarnation});
   const sagas::SagaId saga{xid_of(1), 0};
@@ -180,10 +180,10 @@ TEST(Machine, CommitsATransactionThatIsAStepOnlyIfItsSagaWantsThat) {
   const sagas::Task doing{0, false};
   const sagas::Task undoing{0, true};
   EXPECT_EQ(machine.apply({Index(3), Term(term + 1)}, decide(2, doing)), Effect::nothing)
-      << "of another term";
-  EXPECT_EQ(machine.apply(at(4), decide(3, undoing)), Effect::refused) << "it has not turned back";
+      << "wrong term";
+  EXPECT_EQ(machine.apply(at(4), decide(3, undoing)), Effect::refused) << "the saga has not aborted";
   EXPECT_EQ(machine.apply(at(5), decide(4, doing)), Effect::done);
-  EXPECT_EQ(machine.apply(at(6), decide(4, doing)), Effect::nothing) << "a repetition";
+  EXPECT_EQ(machine.apply(at(6), decide(4, doing)), Effect::nothing) << "a duplicate";
   EXPECT_EQ(machine.apply(at(7), decide(5, doing)), Effect::refused) << "another attempt";
   EXPECT_NE(machine.decisions().find(xid_of(4)), nullptr);
   for (const int refused : {2, 3, 5})
@@ -191,16 +191,16 @@ TEST(Machine, CommitsATransactionThatIsAStepOnlyIfItsSagaWantsThat) {
   EXPECT_EQ(machine.sagas().find(saga)->state_of(0), sagas::StepState::waiting)
       << "not all databases have confirmed";
   EXPECT_EQ(machine.apply(at(8), sagas::StepDone{saga, 0, "8"}), Effect::nothing)
-      << "by somebody who did not know of the transaction";
+      << "the proposer did not know of the transaction";
   machine.apply(at(8), sagas::StepDone{saga, 0, "7", true});
   machine.apply(at(9), sagas::TurnBack{saga, {std::nullopt, "late"}, Term(term)});
   EXPECT_EQ(machine.apply(at(10), sagas::StepUndone{saga, 0, false}), Effect::nothing)
-      << "by somebody who was not told that it was done";
+      << "the compensation started without knowing that the step completed";
   EXPECT_EQ(machine.apply(at(10), decide(6, undoing)), Effect::done);
   EXPECT_EQ(machine.apply(at(11), decide(7, undoing)), Effect::refused);
 }
 
-TEST(Machine, MovesTheDeadlinesOfSagasWhenAWrongTimeIsSetBack) {
+TEST(Machine, ResetTimeMovesSagaDeadlines) {
   Machine machine;
   machine.apply(at(1), Found{cell, incarnation});
   const txn::Xid early = xid_of(1);
@@ -213,15 +213,15 @@ TEST(Machine, MovesTheDeadlinesOfSagasWhenAWrongTimeIsSetBack) {
   EXPECT_EQ(machine.sagas().find({late, 0})->deadline_ms(), 5'000 + timeout_ms);
 }
 
-TEST(Machine, KeepsTheIdentityWithWhichItWasFounded) {
+TEST(Machine, IgnoresSecondBootstrap) {
   Machine machine;
   EXPECT_EQ(machine.apply(at(1), Found{cell, incarnation}), Effect::done);
   EXPECT_EQ(machine.apply(at(2), Found{cell + 1, incarnation}), Effect::nothing);
   EXPECT_EQ(machine.decisions().cell(), cell);
 }
 
-// Also when the snapshot was taken between any two commands and only the rest was applied after it.
-TEST(Machine, IsTheSameAfterASnapshotAndTheRest) {
+// The snapshot is taken at a random point, and the remaining commands are applied to it.
+TEST(Machine, SnapshotAndReplayMatchOriginal) {
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     Random random(seed);
     const auto commands = some_commands(random, 400);
@@ -239,7 +239,7 @@ TEST(Machine, IsTheSameAfterASnapshotAndTheRest) {
   }
 }
 
-TEST(Machine, GoesOnWhileItsFrozenStateIsWritten) {
+TEST(Machine, FrozenStateIsUnaffectedByLaterCommands) {
   Random random(5);
   const auto commands = some_commands(random, 600);
   Machine machine;
@@ -253,7 +253,7 @@ TEST(Machine, GoesOnWhileItsFrozenStateIsWritten) {
   EXPECT_EQ(reader.finish()->digest(), then);
 }
 
-TEST(Snapshots, RestoreResourceNamesWithUnusedNumbersBetweenThem) {
+TEST(Snapshots, RestoreSparseResourceNumbers) {
   Machine machine;
   machine.apply(at(1), Found{cell, incarnation});
   std::vector<txn::Xid> finished;
@@ -269,7 +269,7 @@ TEST(Snapshots, RestoreResourceNamesWithUnusedNumbersBetweenThem) {
   EXPECT_EQ(restored->digest(), machine.digest());
 }
 
-TEST(Snapshots, ThatMakeNoSenseAreRefused) {
+TEST(Snapshots, RejectInvalidChunks) {
   Machine machine;
   machine.apply(at(1), Found{cell, incarnation});
   for (std::uint32_t i = 1; i < 50; ++i) machine.apply(at(i + 1), decide_of(xid_of(i)));
@@ -277,12 +277,12 @@ TEST(Snapshots, ThatMakeNoSenseAreRefused) {
   const std::string head = *writer.next_piece();
   const std::string decisions = *writer.next_piece();
 
-  EXPECT_FALSE(SnapshotReader({}).take(decisions)) << "before the head";
+  EXPECT_FALSE(SnapshotReader({}).take(decisions)) << "before the header";
   for (std::size_t size = 0; size < head.size(); ++size)
     EXPECT_FALSE(SnapshotReader({}).take(head.substr(0, size)));
   SnapshotReader reader({});
   ASSERT_TRUE(reader.take(head));
-  EXPECT_FALSE(reader.take(head)) << "a second head";
+  EXPECT_FALSE(reader.take(head)) << "a second header";
   EXPECT_FALSE(reader.take(decisions.substr(0, decisions.size() - 1)));
   SnapshotReader again({});
   ASSERT_TRUE(again.take(head));

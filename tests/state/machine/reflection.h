@@ -78,14 +78,14 @@ void reflect(auto& visit, Decide& decide) {
 }
 
 void reflect(auto& visit, locks::Entry& entry) {
-  visit_fields(visit, "locks::Entry", "acquire, place, token, revoked", static_cast<locks::Acquire&>(entry),
+  visit_fields(visit, "locks::Entry", "acquire, position, token, revocation_reason", static_cast<locks::Acquire&>(entry),
                entry.place, entry.token, entry.revoked);
 }
 
 void reflect(auto& visit, sagas::Sagas::Running& running) {
   const sagas::Saga& saga = running.saga;
   const auto visit_copies = [&](auto... copies) {
-    visit_fields(visit, "sagas::Saga", "id, definition, begun_ms, state, steps, reason, acts, paused, open",
+    visit_fields(visit, "sagas::Saga", "id, definition, begun_ms, state, steps, abort_reason, actions, paused, open",
                  copies...);
   };
   visit_copies(running.id, saga.definition(), saga.begun_ms(), saga.state(), saga.steps(), saga.reason(),

@@ -94,7 +94,7 @@ TEST(RoundTrip, PreservesEveryFieldOfTheStateAndItsBehavior) {
     }
   }
   // A saga moves the output of an admin action into the step.
-  EXPECT_THAT(printer.constant_fields(), ElementsAre("sagas::Act.output"));
+  EXPECT_THAT(printer.constant_fields(), ElementsAre("sagas::AdminAction.output"));
 }
 
 }  // namespace

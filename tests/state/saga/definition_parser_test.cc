@@ -16,7 +16,7 @@ constexpr const char* written_trip = R"({
      "input": {"city": "$.input.city", "first": "$.input.nights.0", "price": "$$.99"}},
     {"name": "look", "call": "GET http://weather/oslo", "compensate": "none", "after": []},
     {"name": "pay", "call": "payments/charge", "input": {"amount": "$.steps.hotel.price", "of": ["$.steps.hotel"]},
-     "after": ["hotel", "look"], "pivot": true, "retry": {"attempts": 3, "first_pause": "1s"}},
+     "after": ["hotel", "look"], "pivot": true, "retry": {"max_attempts": 3, "first_pause": "1s"}},
     {"name": "mail", "call": "mailer/send"}]})";
 
 Definition read(const std::string& text) {
@@ -25,22 +25,22 @@ Definition read(const std::string& text) {
   return *list;
 }
 
-TEST(SagaList, BecomesADefinition) {
+TEST(SagaList, ParsesDefinition) {
   const Definition list = read(written_trip);
   EXPECT_EQ(list.timeout_ms, 600'000u);
   EXPECT_EQ(list.name, "trip");
   const std::vector<Step>& steps = list.steps;
   ASSERT_EQ(steps.size(), 4u);
-  EXPECT_EQ(steps[0].compensate, "hotels/book") << "the service undoes it";
+  EXPECT_EQ(steps[0].compensate, "hotels/book") << "the service compensates it";
   EXPECT_EQ(steps[1].compensate, "") << "it has no effect";
   EXPECT_THAT(steps[1].after, ::testing::IsEmpty());
   EXPECT_THAT(steps[2].after, ::testing::ElementsAre(0, 1));
   EXPECT_TRUE(steps[2].is_pivot);
   EXPECT_EQ(steps[2].retry, (Retry{.attempts = 3, .first_pause_ms = 1'000, .longest_pause_ms = 60'000}));
-  EXPECT_THAT(steps[3].after, ::testing::ElementsAre(2)) << "a step waits for the one before it";
+  EXPECT_THAT(steps[3].after, ::testing::ElementsAre(2)) << "a step depends on the previous one";
 }
 
-TEST(SagaList, SaysWhatIsWrongAndWhere) {
+TEST(SagaList, ReportsErrorsWithLocation) {
   expect_as_written("tests/state/saga/invalid_definitions.txt", [](const std::string& line) {
     const auto parsed = json::parse_object(line);
     if (!parsed) return "  " + parsed.error() + "\n";
@@ -48,28 +48,28 @@ TEST(SagaList, SaysWhatIsWrongAndWhere) {
     std::string all;
     if (!list)
       for (const std::string& each : list.error()) all += "  " + each + "\n";
-    return all.empty() ? std::string("  nothing\n") : all;
+    return all.empty() ? std::string("  ok\n") : all;
   });
 }
 
-TEST(SagaInputs, HoldWhatIsKnownByThen) {
+TEST(SagaInputs, ResolvesReferences) {
   Saga saga(read(written_trip), 0);
   const auto input = [&](std::size_t step, bool compensates = false) {
     const auto found = input_of(saga, {step, compensates});
     return found ? *found : "error: " + found.error();
   };
   EXPECT_EQ(input(0), R"({"city":"Oslo","first":3,"price":"$.99"})");
-  EXPECT_EQ(input(1), "null") << "none was given";
-  EXPECT_EQ(input(2), R"(error: "$.steps.hotel.price" leads nowhere: there is no "price")");
+  EXPECT_EQ(input(1), "null") << "the step has no input";
+  EXPECT_EQ(input(2), R"(error: cannot resolve "$.steps.hotel.price": "price" not found)");
   ASSERT_TRUE(saga.done(0, R"({"price": 1200.5, "room": "12b"})"));
   EXPECT_EQ(input(2), R"({"amount":1200.5,"of":[{"price":1200.5,"room":"12b"}]})");
   EXPECT_EQ(input(0, true),
             R"({"input":{"city":"Oslo","first":3,"price":"$.99"},"output":{"price":1200.5,"room":"12b"}})");
   ASSERT_TRUE(saga.done(1, "sunny"));
-  EXPECT_EQ(input(1, true), R"({"input":null,"output":"sunny"})") << "what is no JSON is a text";
+  EXPECT_EQ(input(1, true), R"({"input":null,"output":"sunny"})") << "invalid JSON is a string";
 }
 
-TEST(SagaInputs, AreBoundedHoweverOftenTheyNameALargeValue) {
+TEST(SagaInputs, LimitsReferencedBytes) {
   std::string input = R"("$.input")";
   for (int i = 0; i < 5'000; ++i) input += R"(,"$.input")";
   const std::string list = R"({"name":"big","input":")" + std::string(10'000, 'x') +
@@ -78,10 +78,10 @@ TEST(SagaInputs, AreBoundedHoweverOftenTheyNameALargeValue) {
   const auto read = read_list(**json::parse_object(list));
   ASSERT_FALSE(read);
   EXPECT_EQ(read.error().size(), mistakes_max);
-  EXPECT_THAT(read.error()[0], ::testing::HasSubstr("what it refers to has more than"));
+  EXPECT_THAT(read.error()[0], ::testing::HasSubstr("the referenced values exceed"));
 }
 
-TEST(SagaInputs, KeepSmallNumbersAsTheyAre) {
+TEST(SagaInputs, PreservesSmallNumbers) {
   const Definition list = read(
       R"({"name":"n","steps":[{"name":"a","call":"x/y","compensate":"none","input":{"rate":3.3333333333333335e-05}}]})");
   const auto input = input_of(Saga(list, 1), {0, false});

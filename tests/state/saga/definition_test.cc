@@ -17,46 +17,46 @@ std::vector<std::string> mistakes(std::vector<Step> steps) {
   return check(definition);
 }
 
-TEST(SagaDefinition, MayHaveStepsInARowOrBesideEachOther) {
+TEST(SagaDefinition, AcceptsSequentialAndParallelSteps) {
   EXPECT_THAT(mistakes(steps_of("hotel")), IsEmpty());
   EXPECT_THAT(mistakes(steps_of("hotel, flight, pay*, mail")), IsEmpty());
   EXPECT_THAT(
       mistakes(steps_of(
-          "look-, hotel (at once), car (at once), pay* (after look hotel car), mail, sms (after pay)")),
+          "look-, hotel (after none), car (after none), pay* (after look hotel car), mail, sms (after pay)")),
       IsEmpty());
 }
 
-TEST(SagaDefinition, IsToldEachMistakeWithItsStep) {
-  EXPECT_THAT(mistakes({}), ElementsAre("there are no steps"));
-  EXPECT_THAT(mistakes(steps_of("hotel, hotel")), ElementsAre("two steps are called \"hotel\""));
+TEST(SagaDefinition, ReportsEachErrorWithItsStep) {
+  EXPECT_THAT(mistakes({}), ElementsAre("the saga has no steps"));
+  EXPECT_THAT(mistakes(steps_of("hotel, hotel")), ElementsAre("duplicate step name \"hotel\""));
   EXPECT_THAT(mistakes(steps_of("hotel, pay*, other*")),
-              ElementsAre("\"pay\" and \"other\" are both pivots, and a saga has one at most"));
+              ElementsAre("\"pay\" and \"other\" are both pivots, but at most one is allowed"));
   EXPECT_THAT(mistakes(steps_of("hotel, pay*, mail (after hotel)")),
               ElementsAre(HasSubstr("step \"mail\" is neither before nor after the pivot \"pay\"")));
   auto steps = steps_of("hotel, flight");
   steps[1].call = "POST http://flights/book";
-  EXPECT_THAT(mistakes(steps), ElementsAre(HasSubstr("step \"flight\" does not say how it is undone")));
+  EXPECT_THAT(mistakes(steps), ElementsAre(HasSubstr("step \"flight\" has no compensation")));
   steps = steps_of("hotel, pay*, mail");
   steps[2].compensate = steps[2].call;
   EXPECT_THAT(mistakes(steps),
               ElementsAre(HasSubstr("step \"mail\" has a compensation that would never run")));
   steps = steps_of("hotel, flight");
   steps[0].after = {1};
-  EXPECT_THAT(mistakes(steps), ElementsAre(HasSubstr("wait for each other in a circle")));
+  EXPECT_THAT(mistakes(steps), ElementsAre(HasSubstr("dependencies form a cycle")));
   steps[0].after = {7};
-  EXPECT_THAT(mistakes(steps), ElementsAre("step \"hotel\" waits for a step that is not in the list"));
+  EXPECT_THAT(mistakes(steps), ElementsAre("step \"hotel\" depends on an unknown step"));
   steps = steps_of("hotel");
   steps[0].name = "ho tel";
   steps[0].call.clear();
   steps[0].retry.attempts = 0;
   EXPECT_THAT(mistakes(steps),
-              ElementsAre(HasSubstr("the name of step \"ho tel\""), HasSubstr("does not say whom to call"),
-                          HasSubstr("needs at least one attempt")));
-  EXPECT_THAT(mistakes(std::vector<Step>(201)), ElementsAre("there are 201 steps, and 200 are allowed"));
+              ElementsAre(HasSubstr("invalid step name \"ho tel\""), HasSubstr("has no \"call\""),
+                          HasSubstr("expected at least one attempt")));
+  EXPECT_THAT(mistakes(std::vector<Step>(201)), ElementsAre("the saga has 201 steps, but the limit is 200"));
 }
 
-TEST(SagaDefinition, HasItsStepsBehindThoseThatTheyWaitFor) {
-  std::vector<Step> steps = steps_of("mail, hotel, flight (at once), pay (after hotel flight)");
+TEST(SagaDefinition, SortsStepsTopologically) {
+  std::vector<Step> steps = steps_of("mail, hotel, flight (after none), pay (after hotel flight)");
   steps[0].after = {3, 3};
   steps[1].after = {};
   ASSERT_TRUE(put_in_order(steps));

@@ -1,4 +1,4 @@
-// Test data in which what was given stands at the beginning of a line, and what came of it is indented below.
+// Golden files: each unindented line is an input, and the indented lines below it are the expected output.
 #pragma once
 
 #include <cstdlib>
@@ -12,7 +12,8 @@
 
 namespace vow::sagas {
 
-// Compares the file with what comes of it now. VOW_REWRITE_SCRIPTS=1 writes it anew; then read the difference.
+// Runs the inputs and compares the output with the file. VOW_REWRITE_SCRIPTS=1 updates the file; review the
+// diff.
 inline void expect_as_written(const std::filesystem::path& file,
                               const std::function<std::string(const std::string& line)>& outcome_of) {
   std::stringstream text;

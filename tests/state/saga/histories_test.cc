@@ -1,4 +1,4 @@
-// Whole sagas as text (histories/*.txt), as golden.h says.
+// Runs the saga scripts in histories/*.txt. golden.h describes the file format.
 #include <sstream>
 #include <string>
 
@@ -16,7 +16,7 @@ const SagaId trip{};
 
 class Story {
  public:
-  // Returns what follows from a line.
+  // Executes a script line and returns its output.
   std::string tell(const std::string& line) {
     told_.clear();
     std::istringstream words(line);
@@ -33,15 +33,15 @@ class Story {
       in_doubt_ = std::exchange(waiting_, {});
       term_ = term_.next();
       take_over();
-    } else if (line == "what the old leader proposed arrives") {
+    } else if (line == "old proposals arrive") {
       waiting_ = std::exchange(in_doubt_, {});
-    } else if (line == "the log stands still") {
+    } else if (line == "the log stalls") {
       log_stands_still_ = true;
-    } else if (line == "the log goes on") {
+    } else if (line == "the log resumes") {
       log_stands_still_ = false;
     } else if (first == "ann") {
       act(rest);
-    } else if (first == "program") {
+    } else if (first == "owner") {
       run(rest);
     } else {
       answer(first, rest);
@@ -51,7 +51,7 @@ class Story {
   }
 
  private:
-  // `owner`: of a saga whose steps a program adds.
+  // A nonzero `owner` starts a dynamic saga.
   void begin(const std::string& steps, std::uint64_t owner = 0) {
     sagas_ = {};
     now_ms_ = 0;
@@ -67,7 +67,8 @@ class Story {
     leader_.emplace(sagas_, term_, Random(1));
     leader_->take_up(trip, now_ms_);
   }
-  // What the program does whose saga it is: "begins", "adds hotel", "adds hotel again", "returns", "throws".
+  // Executes an action of a dynamic saga's owner: "begins", "adds hotel", "adds hotel again", "returns",
+  // "throws".
   void run(const std::string& what) {
     std::istringstream words(what);
     std::string verb;
@@ -83,7 +84,7 @@ class Story {
     alone.steps[0].retry.attempts = 3;
     waiting_.push_back(AddStep{trip, place, alone.steps[0]});
   }
-  // What the operator Ann does: "pauses it", "skips flight 7".
+  // Executes an action of the operator Ann, such as "pauses it" or "skips flight 7".
   void act(const std::string& what) {
     using Kind = Act::Kind;
     std::istringstream words(what);
@@ -94,17 +95,17 @@ class Story {
     if (verb == "skips") act.step = place_of(steps(), of);
     if (verb == "pauses") act.kind = Kind::pause;
     if (verb == "resumes") act.kind = Kind::resume;
-    if (verb == "turns") act.kind = Kind::turn_back;
-    if (verb == "ends") act.kind = Kind::force;
+    if (verb == "aborts") act.kind = Kind::turn_back;
+    if (verb == "forces") act.kind = Kind::force;
     act.output = act.kind == Kind::skip ? act.output : "";
     const Saga* const seen = sagas_.find(trip);
     act.undoes = seen != nullptr && seen->state() == State::compensating;
     waiting_.push_back(Acted{trip, std::move(act)});
   }
-  // "hotel done 7", "undo hotel fails: no room"
+  // Reports a result, such as "hotel completes 7" or "compensate hotel fails down".
   void answer(std::string name, std::string rest) {
     Attempt attempt{.saga = trip, .task = {}};
-    if (name == "undo") {
+    if (name == "compensate") {
       attempt.task.compensates = true;
       std::istringstream words(rest);
       words >> name;
@@ -115,23 +116,23 @@ class Story {
     const auto space = rest.find(' ');
     const std::string what = rest.substr(0, space);
     const std::string text = space == std::string::npos ? "" : rest.substr(space + 1);
-    const auto kind = what == "done"      ? Answer::Kind::done
+    const auto kind = what == "completes" ? Answer::Kind::done
                       : what == "refuses" ? Answer::Kind::refused
-                      : what == "waits"   ? Answer::Kind::not_yet
+                      : what == "pending" ? Answer::Kind::not_yet
                                           : Answer::Kind::error;
     leader_->answered(attempt, {kind, text}, now_ms_);
     const bool goes_on = kind == Answer::Kind::not_yet || kind == Answer::Kind::error;
     if (const auto next = leader_->next_ms(); goes_on && next)
-      say(fmt::format("waits for {} ms", *next - now_ms_));
+      say(fmt::format("next timer in {} ms", *next - now_ms_));
   }
 
-  // Until nothing more follows.
+  // Applies commands until the scheduler has no more output.
   void settle() {
     for (;;) {
       auto [attempts, records] = leader_->take_output();
       for (const Attempt& each : attempts) {
         attempts_.insert_or_assign(each.task, each);
-        say(fmt::format("{} {}, attempt {}", each.task.compensates ? "undo" : "do",
+        say(fmt::format("{} {}, attempt {}", each.task.compensates ? "compensate" : "execute",
                         steps()[each.task.step].name, each.nth));
       }
       waiting_.insert(waiting_.end(), records.begin(), records.end());
@@ -144,7 +145,7 @@ class Story {
     const Saga* const before = sagas_.find(trip);
     const State was = before == nullptr ? State::done : before->state();
     const Sagas::Effect effect = sagas_.apply(record, term_);
-    if (!effect.changed) say("which changes nothing");
+    if (!effect.changed) say("ignored");
     const State is = effect.ended                   ? effect.ended->state()
                      : sagas_.find(trip) == nullptr ? was
                                                     : sagas_.find(trip)->state();
@@ -153,16 +154,16 @@ class Story {
   }
   [[nodiscard]] std::string text_of(const Record& record) const {
     if (const auto* done = std::get_if<StepDone>(&record))
-      return fmt::format("{} is done{}{}", steps()[done->step].name, done->output.empty() ? "" : ": ",
+      return fmt::format("{} completed{}{}", steps()[done->step].name, done->output.empty() ? "" : ": ",
                          done->output);
     if (const auto* undone = std::get_if<StepUndone>(&record))
-      return fmt::format("{} is undone", steps()[undone->step].name);
+      return fmt::format("{} compensated", steps()[undone->step].name);
     if (const auto* acted = std::get_if<Acted>(&record))
       return fmt::format("{} by {}: {}", name(acted->act.kind), acted->act.who, acted->act.why);
-    if (const auto* added = std::get_if<AddStep>(&record)) return added->step.name + " is added";
-    if (std::holds_alternative<Complete>(record)) return "it is complete";
+    if (const auto* added = std::get_if<AddStep>(&record)) return added->step.name + " added";
+    if (std::holds_alternative<Complete>(record)) return "close";
     const auto& why = std::get<TurnBack>(record).why;
-    return "turn back: " + (why.refused ? steps()[*why.refused].name + " refuses: " : "") + why.text;
+    return "abort: " + (why.refused ? steps()[*why.refused].name + " refused: " : "") + why.text;
   }
   [[nodiscard]] const std::vector<Step>& steps() const {
     if (const Saga* const saga = sagas_.find(trip)) last_ = saga->definition().steps;
@@ -173,7 +174,7 @@ class Story {
   Sagas sagas_;
   std::optional<Attempts> leader_;
   std::uint64_t now_ms_ = 0;
-  std::map<Task, Attempt> attempts_;  // the last of each
+  std::map<Task, Attempt> attempts_;  // the latest for each task
   Term term_{1};
   std::vector<Record> waiting_;
   std::vector<Record> in_doubt_;  // proposed by an earlier leader
@@ -182,7 +183,7 @@ class Story {
   std::string told_;
 };
 
-TEST(Histories, AreAsTheyAreWritten) {
+TEST(Histories, MatchGoldenFiles) {
   const std::filesystem::path folder = "tests/state/saga/histories";
   int seen = 0;
   for (const auto& file : std::filesystem::directory_iterator(folder)) {

@@ -28,7 +28,7 @@ class RoomForSagas : public ::testing::Test {
             .session = client,
             .sequence = sequence};
   }
-  // Begins sagas until one is refused, or there are enough; returns how many.
+  // Starts sagas until one is rejected or `limit` is reached, and returns their number.
   int begin(const std::string& call, std::uint32_t client, int most = 1'000) {
     int begun = 0;
     for (; begun < most && !room_.refuses({waits_for(call)}, by(client), sagas_); ++begun) {
@@ -44,24 +44,24 @@ class RoomForSagas : public ::testing::Test {
   std::uint32_t sequence_ = 0;
 };
 
-TEST_F(RoomForSagas, AServiceThatIsDownLeavesRoomForTheOthers) {
+TEST_F(RoomForSagas, UnavailableServiceLeavesCapacity) {
   const int stuck = begin("hotels/book", 1, 40) + begin("hotels/book", 2, 40);
-  EXPECT_NEAR(stuck, 47, 3) << "half of the room";
-  EXPECT_THAT(room_.take_news(), ElementsAre(HasSubstr("sagas that wait for hotels take")));
+  EXPECT_NEAR(stuck, 47, 3) << "half of the capacity";
+  EXPECT_THAT(room_.take_news(), ElementsAre(HasSubstr("sagas waiting for hotels use")));
   EXPECT_TRUE(room_.refuses({waits_for("hotels/book")}, by(3), sagas_));
-  EXPECT_THAT(room_.take_news(), IsEmpty()) << "it was said";
+  EXPECT_THAT(room_.take_news(), IsEmpty()) << "the warning is issued once";
   EXPECT_GT(begin("POST http://flights:80/book", 3), 15);
   EXPECT_THAT(room_.by_service(), ElementsAre(::testing::Key("flights:80"), ::testing::Key("hotels")));
 }
 
-TEST_F(RoomForSagas, AClientLeavesRoomForTheOthers) {
+TEST_F(RoomForSagas, ClientLeavesCapacity) {
   int begun = 0;
   for (const char* service : {"a/x", "b/x", "c/x", "d/x"}) begun += begin(service, 1, 20);
   EXPECT_NEAR(begun, 47, 3);
   EXPECT_GT(begin("e/x", 2), 15);
 }
 
-TEST_F(RoomForSagas, IsThereAgainOnceSagasHaveEnded) {
+TEST_F(RoomForSagas, FinishedSagasFreeCapacity) {
   const int before = begin("hotels/book", 1);
   for (std::uint32_t nth = 1; nth <= sequence_; ++nth)
     (void)sagas_.apply(StepDone{{by(1, nth), 0}, 0, ""}, Term(1));

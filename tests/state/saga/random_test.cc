@@ -1,5 +1,5 @@
-// Random sagas among participants that lose answers, refuse, and are asked twice; and leaders that die between a step's end and
-// its record. Checks what is promised of sagas while they run and once they have ended. With a planted bug, some check fails.
+// Randomized test of the saga guarantees. Participants lose results, refuse steps and receive duplicates, and
+// leaders fail between a step's result and its replication. Each injected bug must violate a guarantee.
 #include <deque>
 #include <map>
 #include <set>
@@ -20,7 +20,7 @@ struct Violation : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-// The participants' databases: a row for each step, which lets one attempt take effect.
+// Models the participants' databases. One row per step ensures that only one attempt takes effect.
 class Participants {
  public:
   explicit Participants(Random random) : random_(random) {}
@@ -30,11 +30,11 @@ class Participants {
   [[nodiscard]] const std::string& calls(const Attempt& attempt) const {
     return definitions_.at(attempt.saga).steps[attempt.task.step].call;
   }
-  // The answer of a participant, which need not arrive.
+  // Handles an attempt. The result may be lost.
   Answer act(const Attempt& attempt, bool is_calm) {
     return attempt.task.compensates ? undo(attempt, is_calm) : attempt_step(attempt, is_calm);
   }
-  // All databases of the transaction have now committed it.
+  // Applies a transaction that all of its databases have committed.
   void carry_out(const StepDecided& decided) {
     const auto& steps = definitions_.at(decided.saga).steps;
     const std::size_t step = decided.task.step;
@@ -42,11 +42,11 @@ class Participants {
     const Row before = decided.task.compensates ? Row::done : Row::none;
     if (row != before)
       throw Violation(fmt::format("{} is {} twice, or too late", steps[step].name,
-                                  decided.task.compensates ? "undone" : "done"));
+                                  decided.task.compensates ? "compensated" : "executed"));
     decided.task.compensates ? check_undoing(decided.saga, step) : check_doing(decided.saga, step);
     row = decided.task.compensates ? Row::undone : Row::done;
   }
-  // At the end of a saga.
+  // Checks the effects of a finished saga.
   void check_end(const SagaId& saga, State end) const {
     const auto& steps = definitions_.at(saga).steps;
     for (std::size_t i = 0; i < steps.size(); ++i) {
@@ -55,7 +55,7 @@ class Participants {
       const bool is_there = has_effect(saga, i);
       if (is_there != is_wanted)
         throw Violation(fmt::format("the saga is {}, and the effect of {} is {}", name(end), steps[i].name,
-                                    is_there ? "there" : "missing"));
+                                    is_there ? "present" : "missing"));
     }
   }
 
@@ -69,7 +69,7 @@ class Participants {
   Answer attempt_step(const Attempt& attempt, bool is_calm) {
     Row& row = rows_[{attempt.saga, attempt.task.step}];
     if (row == Row::done) return {Answer::Kind::done, "again"};
-    if (row != Row::none) return {Answer::Kind::refused, "it was refused or undone before"};
+    if (row != Row::none) return {Answer::Kind::refused, "already refused or compensated"};
     const std::uint64_t what = is_calm ? 9 : random_.below(12);
     if (what == 0) return {Answer::Kind::not_yet, ""};
     if (what <= 2) return {Answer::Kind::error, "the database is down"};
@@ -79,11 +79,11 @@ class Participants {
     }
     check_doing(attempt.saga, attempt.task.step);
     row = Row::done;
-    // Done, but the participant could not say so.
+    // The step took effect, but the response may be an error.
     return what == 5 ? Answer{Answer::Kind::error, "the connection was lost"}
                      : Answer{Answer::Kind::done, "first"};
   }
-  // One that has no effect may come late: nothing waits for it.
+  // A step without effect may run late, because nothing waits for it.
   void check_doing(const SagaId& saga, std::size_t nth) {
     const auto& steps = definitions_.at(saga).steps;
     if (steps[nth].compensate && steps[nth].compensate->empty()) {
@@ -92,7 +92,7 @@ class Participants {
     }
     for (const std::size_t before : steps[nth].after) {
       if (!has_effect(saga, before))
-        throw Violation(fmt::format("{} is done before {}", steps[nth].name, steps[before].name));
+        throw Violation(fmt::format("{} is executed before {}", steps[nth].name, steps[before].name));
     }
   }
   Answer undo(const Attempt& attempt, bool is_calm) {
@@ -104,10 +104,10 @@ class Participants {
   void check_undoing(const SagaId& saga, std::size_t nth) const {
     const auto& steps = definitions_.at(saga).steps;
     if (!steps[nth].compensate)
-      throw Violation(steps[nth].name + " is undone, although it comes no sooner than the pivot");
+      throw Violation(steps[nth].name + " is compensated but does not precede the pivot");
     for (std::size_t i = 0; i < steps.size(); ++i) {
       if (is_before(steps, nth, i) && has_effect(saga, i) && !steps[i].compensate.value_or("").empty())
-        throw Violation(fmt::format("{} is undone before {}", steps[nth].name, steps[i].name));
+        throw Violation(fmt::format("{} is compensated before {}", steps[nth].name, steps[i].name));
     }
   }
 
@@ -131,11 +131,11 @@ class World {
   }
   void run() {
     for (std::uint64_t left = random_.below(300); left > 0 && sagas_.size() > 0; --left) step();
-    // When faults stop, each saga comes to its end.
+    // Every saga must finish once the faults stop.
     is_calm_ = true;
     for (int i = 0; i < 3'000 && sagas_.size() > 0; ++i) step();
-    if (sagas_.size() > 0) throw Violation("a saga does not end");
-    // What comes late changes nothing any more.
+    if (sagas_.size() > 0) throw Violation("a saga did not finish");
+    // Late calls must have no effect.
     for (const Call& each : calls_) {
       if (!is_transaction(each.attempt)) (void)participants_.act(each.attempt, true);
     }
@@ -173,7 +173,7 @@ class World {
     if (!mistakes.empty()) throw std::logic_error(mistakes[0]);
     participants_.begin(id, definition);
     definition.timeout_ms = random_.between(50, 2'000);
-    // A program adds the steps, one behind the other.
+    // A dynamic saga, whose owner adds the steps sequentially.
     if (random_.chance(0.3)) {
       definition.owner = 1;
       std::vector<Step>& steps = programs_[id] = std::exchange(definition.steps, {});
@@ -213,21 +213,21 @@ class World {
         return leader_->pass(now_ms_);
       case 6:
         if (random_.chance(0.7)) return;
-        // Some of what the leader has proposed survives it. A record may also come again, much later.
+        // Some of the leader's proposals survive it. A command may also be duplicated much later.
         while (!log_.empty() && random_.chance(0.5)) apply_next();
         old_.insert(old_.end(), log_.begin(), log_.end());
         log_.clear();
         if (!old_.empty() && random_.chance(0.5)) log_.push_back(old_[random_.below(old_.size())]);
         return take_over();
       default:
-        // Lost on its way. The leader hears of it by the call's time limit.
+        // The call is lost, and times out.
         if (calls_.empty() || calls_.front().attempt.awaits) return;
         answers_.push_back(
-            {{calls_.front().attempt, {Answer::Kind::error, "no answer came"}}, calls_.front().term});
+            {{calls_.front().attempt, {Answer::Kind::error, "timed out"}}, calls_.front().term});
         calls_.erase(calls_.begin());
     }
   }
-  // A program adds its next step, or the last one again, or says that it is complete; and it may fail.
+  // An owner adds its next step, repeats the last one, closes the saga or fails.
   void go_on_with_program() {
     if (programs_.empty() || !random_.chance(0.08)) return;
     auto at = programs_.begin();
@@ -236,7 +236,7 @@ class World {
     const Saga* const saga = sagas_.find(id);
     if (saga == nullptr) return;
     const std::size_t place = saga->steps().size();
-    if (!is_calm_ && random_.chance(0.05)) return leader_->give_up(id, "the program has thrown");
+    if (!is_calm_ && random_.chance(0.05)) return leader_->give_up(id, "the owner threw an exception");
     if (place > 0 && random_.chance(0.2)) log_.push_back(AddStep{id, place - 1, steps.at(place - 1)});
     log_.push_back(place < steps.size() ? Record(AddStep{id, place, steps[place]}) : Record(Complete{id}));
   }
@@ -255,7 +255,7 @@ class World {
         {{call.attempt, call.is_transaction ? transact(call) : participants_.act(call.attempt, is_calm_)},
          call.term});
   }
-  // The participant begins a transaction, and asks for its commit. Whether it is committed is on record alone.
+  // The participant runs the step as a transaction. Only the log determines whether it commits.
   Answer transact(const Call& call) {
     if (call.attempt.awaits) {
       confirm(*call.attempt.awaits);
@@ -267,24 +267,24 @@ class World {
     if (what == 1) return {Answer::Kind::refused, "sold out"};
     const txn::Xid by{.term = static_cast<std::uint32_t>(term_.value()), .sequence = ++last_transaction_};
     log_.push_back(StepDecided{call.attempt.saga, call.attempt.task, "committed", by});
-    return {Answer::Kind::error, "no answer came"};
+    return {Answer::Kind::error, "timed out"};
   }
   void confirm(const txn::Xid& xid) {
     const auto done = committed_.extract(xid);
     if (!done.empty()) participants_.carry_out(done.mapped());
   }
-  // As the replicated state does it: the first decision of the transaction counts, in its own term, if the saga wants it.
+  // Mirrors the state machine: only a transaction's first decision applies, and only in its own term.
   [[nodiscard]] bool is_first(const StepDecided& decided) {
     return decided.by.term == term_.value() && decided_.insert(decided.by).second;
   }
-  // Each call is answered, if only by its time limit.
+  // Every call gets a result, if only a timeout.
   void deliver_answer() {
     if (answers_.empty()) return;
     auto [answer, term] = take_any(answers_);
-    // A participant may answer a later leader what an earlier one has asked.
+    // A later leader may receive the result of an earlier leader's call.
     if (term != term_ && (answer.first.awaits || answer.second.kind != Answer::Kind::done)) return;
     if (!is_calm_ && !answer.first.awaits && random_.chance(0.1))
-      answer.second = {Answer::Kind::error, "no answer came"};
+      answer.second = {Answer::Kind::error, "timed out"};
     leader_->answered(answer.first, answer.second, now_ms_);
   }
   void apply_next() {
@@ -304,7 +304,7 @@ class World {
     }
     const auto* const turn = std::get_if<TurnBack>(&record);
     if (effect.changed && turn != nullptr && turn->judged_in && turn->judged_in != term_)
-      throw Violation("a saga turns back for what an earlier leader has judged");
+      throw Violation("an abort from an earlier term took effect");
     if (effect.ended) ends_.emplace_back(effect.saga, effect.ended->state());
     if (effect.ended) participants_.check_end(effect.saga, effect.ended->state());
     leader_->applied(record, now_ms_);
@@ -314,7 +314,7 @@ class World {
   Participants participants_;
   Sagas sagas_;
   std::optional<Attempts> leader_;
-  std::map<SagaId, std::vector<Step>> programs_;  // what they will add
+  std::map<SagaId, std::vector<Step>> programs_;  // the steps that each owner will add
   Term term_{0};
   std::uint64_t now_ms_ = 0;
   bool is_calm_ = false;
@@ -328,7 +328,7 @@ class World {
   std::vector<Record> old_;  // applied, or lost with their leader
 };
 
-// What is wrong with the run of that seed; empty: nothing.
+// Returns the violation that the seed produces, or an empty string.
 std::string violation_of(std::uint64_t seed) {
   try {
     World(seed).run();
@@ -338,13 +338,13 @@ std::string violation_of(std::uint64_t seed) {
   }
 }
 
-TEST(RandomSagas, KeepWhatIsPromised) {
+TEST(RandomSagas, PreserveGuarantees) {
   for (std::uint64_t seed = 1; seed <= 1'500; ++seed) ASSERT_EQ(violation_of(seed), "") << "seed " << seed;
 }
 
 class PlantedInSagas : public ::testing::TestWithParam<const char*> {};
 
-TEST_P(PlantedInSagas, IsNoticed) {
+TEST_P(PlantedInSagas, IsDetected) {
   bugs::active = GetParam();
   std::string found;
   for (std::uint64_t seed = 1; seed <= 1'500 && found.empty(); ++seed) found = violation_of(seed);

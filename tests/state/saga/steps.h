@@ -1,4 +1,4 @@
-// Steps for tests, in a short form: "hotel, car (after hotel), pay*, mail".
+// Builds steps from a short notation: "hotel, car (after hotel), pay*, mail".
 #pragma once
 
 #include <algorithm>
@@ -14,11 +14,11 @@ namespace vow::sagas {
 inline std::size_t place_of(const std::vector<Step>& steps, const std::string& name) {
   const auto at =
       std::find_if(steps.begin(), steps.end(), [&](const Step& each) { return each.name == name; });
-  if (at == steps.end()) throw std::invalid_argument("there is no step " + name);
+  if (at == steps.end()) throw std::invalid_argument("unknown step " + name);
   return static_cast<std::size_t>(at - steps.begin());
 }
 
-// `*` marks the pivot, `-` a step without an effect. A step waits for the one before it, unless it says for which ones.
+// `*` marks the pivot, and `-` a step without effect. A step depends on the previous one by default.
 inline std::vector<Step> steps_of(const std::string& text) {
   std::vector<Step> steps;
   std::istringstream all(text);
@@ -34,10 +34,10 @@ inline std::vector<Step> steps_of(const std::string& text) {
     std::string word;
     if (!(words >> word)) {
       if (!steps.empty()) step.after = {steps.size() - 1};
-    } else {  // "(after a b)", or "(at once)"
+    } else {  // "(after a b)" or "(after none)"
       while (words >> word) {
         if (word.back() == ')') word.pop_back();
-        if (word != "once") step.after.push_back(place_of(steps, word));
+        if (word != "none") step.after.push_back(place_of(steps, word));
       }
     }
     steps.push_back(std::move(step));
@@ -45,7 +45,7 @@ inline std::vector<Step> steps_of(const std::string& text) {
   return steps;
 }
 
-// Also by way of others.
+// Returns whether `other` depends on `first` transitively.
 inline bool is_before(const std::vector<Step>& steps, std::size_t one, std::size_t other) {
   const auto& after = steps[other].after;
   return std::any_of(after.begin(), after.end(),

@@ -1,5 +1,4 @@
-// What is remembered of rolled back transactions, when nobody is there to undo them and when they are too
-// many.
+// Tests of abort tombstones: unconfirmed rollbacks and session watermarks.
 #include <gmock/gmock.h>
 
 #include "tests/state/txn/test_util.h"
@@ -10,8 +9,6 @@ namespace {
 using namespace test;
 using ::testing::SizeIs;
 
-// --- nobody is there to undo them
-
 class AnUnconfirmedRollback : public ::testing::Test {
  protected:
   AnUnconfirmedRollback() {
@@ -20,7 +17,7 @@ class AnUnconfirmedRollback : public ::testing::Test {
     (void)leader.rollback();
     (void)leader.output();
   }
-  // Goes through the whole table.
+  // Sweeps the whole table.
   void look_round(std::uint64_t now_ms) {
     leader.time_is(now_ms);
     for (int calls = 0; calls < 100; ++calls)
@@ -32,7 +29,7 @@ class AnUnconfirmedRollback : public ::testing::Test {
   std::string served;
 };
 
-TEST_F(AnUnconfirmedRollback, ThatNobodyIsThereToUndoIsLetGoAMinutePastItsDeadline) {
+TEST_F(AnUnconfirmedRollback, DroppedOneMinuteAfterDeadlineIfUnserved) {
   look_round(given_up_ms - 1);
   EXPECT_EQ(leader.state(), "rolling_back");
   look_round(given_up_ms);
@@ -40,11 +37,11 @@ TEST_F(AnUnconfirmedRollback, ThatNobodyIsThereToUndoIsLetGoAMinutePastItsDeadli
   const auto settled = leader.output().settled;
   ASSERT_THAT(settled, SizeIs(1));
   EXPECT_TRUE(settled[0].finished);
-  EXPECT_EQ(settled[0].answer, rolled_back(Reason::asked, 2)) << "it does not say that they have undone it";
-  EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::past_deadline)) << "who comes back is told";
+  EXPECT_EQ(settled[0].answer, rolled_back(Reason::asked, 2)) << "the branches remain unfinished";
+  EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::past_deadline)) << "a late query still gets the outcome";
 }
 
-TEST_F(AnUnconfirmedRollback, IsNotLetGoWhileAProcessIsThereThatCouldUndoSomeOfIt) {
+TEST_F(AnUnconfirmedRollback, KeptWhileAnyBranchIsServed) {
   served = "b";
   look_round(given_up_ms + 1'000 * hour_ms);
   EXPECT_EQ(leader.state(), "rolling_back");
@@ -52,8 +49,6 @@ TEST_F(AnUnconfirmedRollback, IsNotLetGoWhileAProcessIsThereThatCouldUndoSomeOfI
   look_round(given_up_ms + 1'000 * hour_ms);
   EXPECT_EQ(leader.state(), "unseen");
 }
-
-// --- a session has too many
 
 constexpr std::uint32_t day_s = 24 * 3600;
 
@@ -69,7 +64,7 @@ class ASessionWithTooManyMarks : public ::testing::Test {
     xid.session = session;
     return xid;
   }
-  // Rolls back more than half of what there is room for.
+  // Fills more than half of the tombstone capacity.
   void roll_back_many(std::uint32_t count = marks_max / 2 + 1) {
     for (std::uint32_t i = 0; i < count; ++i)
       ASSERT_EQ(leader.table.rollback(made_up(i, begin_ms), leader.now_ms).verdict, Verdict::rolled_back);
@@ -89,7 +84,7 @@ class ASessionWithTooManyMarks : public ::testing::Test {
   Leader leader;
 };
 
-TEST_F(ASessionWithTooManyMarks, IsEndedThroughThatMoment) {
+TEST_F(ASessionWithTooManyMarks, RollsBackEarlierTransactions) {
   roll_back_many();
   EXPECT_EQ(leader.vote(prep("a")), ended);
   EXPECT_EQ(leader.enlist("a", 11), ended);
@@ -97,15 +92,15 @@ TEST_F(ASessionWithTooManyMarks, IsEndedThroughThatMoment) {
   EXPECT_EQ(leader.rollback(), ended);
   EXPECT_EQ(leader.outcome(prep("a")), ended);
   EXPECT_EQ(leader.watch(), ended);
-  EXPECT_EQ(leader.state(), "unseen") << "that needs no mark";
+  EXPECT_EQ(leader.state(), "unseen") << "no tombstone is needed";
 }
 
-TEST_F(ASessionWithTooManyMarks, IsNotEndedWhileItHasNoMoreThanItLeaves) {
+TEST_F(ASessionWithTooManyMarks, NotSetWithinQuota) {
   roll_back_many(marks_max / 2);
   EXPECT_EQ(leader.vote(prep("a")), taken);
 }
 
-TEST_F(ASessionWithTooManyMarks, KeepsWhatHasVotesAndWhatItBeginsLater) {
+TEST_F(ASessionWithTooManyMarks, SparesVotedAndLaterTransactions) {
   (void)leader.vote(prep("a"));
   roll_back_many();
   EXPECT_EQ(leader.vote(prep("b")), taken);
@@ -114,21 +109,21 @@ TEST_F(ASessionWithTooManyMarks, KeepsWhatHasVotesAndWhatItBeginsLater) {
   EXPECT_EQ(vote_in(made_up(0, later_ms)), taken);
 }
 
-TEST_F(ASessionWithTooManyMarks, DoesNoHarmToOthers) {
+TEST_F(ASessionWithTooManyMarks, SparesOtherSessions) {
   roll_back_many();
   EXPECT_EQ(vote_in(made_up(0, begin_ms, 2)), taken);
 }
 
-TEST_F(ASessionWithTooManyMarks, NeedsThemNoLonger) {
+TEST_F(ASessionWithTooManyMarks, ReplacesTombstones) {
   roll_back_many();
   (void)vote_in(made_up(7'000, leader.now_ms + 1));
   look_round();
   EXPECT_EQ(leader.table.marks(), 0u);
   EXPECT_EQ(leader.table.count(State::open), 1u);
-  EXPECT_EQ(vote_in(made_up(0, begin_ms)), ended) << "and nothing that was rolled back can commit";
+  EXPECT_EQ(vote_in(made_up(0, begin_ms)), ended) << "a rolled-back transaction still cannot commit";
 }
 
-TEST_F(ASessionWithTooManyMarks, IsWaitedForNoLongerThanAMinuteToUndoItsWork) {
+TEST_F(ASessionWithTooManyMarks, WaitsAtMostOneMinuteForConfirmation) {
   (void)leader.vote(prep("a"));
   (void)leader.rollback();
   roll_back_many();
@@ -140,11 +135,11 @@ TEST_F(ASessionWithTooManyMarks, IsWaitedForNoLongerThanAMinuteToUndoItsWork) {
   look_round_at(begin_ms + 59'999);
   EXPECT_EQ(leader.state(), "rolling_back");
   look_round_at(begin_ms + 60'000);
-  EXPECT_EQ(leader.state(), "unseen") << "its process is there, and never says that it has undone its work";
+  EXPECT_EQ(leader.state(), "unseen") << "the process is reachable but never confirms";
   EXPECT_EQ(leader.outcome(prep("a")).verdict, Verdict::rolled_back);
 }
 
-TEST_F(ASessionWithTooManyMarks, StaysEndedThroughAsLongAsAnythingOfThenCouldCommit) {
+TEST_F(ASessionWithTooManyMarks, KeptUntilLastPossibleDeadline) {
   roll_back_many();
   const Xid last = made_up(7'000, begin_ms);
   look_round();
@@ -154,7 +149,7 @@ TEST_F(ASessionWithTooManyMarks, StaysEndedThroughAsLongAsAnythingOfThenCouldCom
   }
 }
 
-TEST_F(ASessionWithTooManyMarks, CannotFillTheTableWithinAMomentEither) {
+TEST_F(ASessionWithTooManyMarks, BoundsTableDuringBurst) {
   for (std::uint32_t i = 0; i < 100 * marks_max; ++i)
     ASSERT_EQ(leader.table.rollback(made_up(i, begin_ms, 1 + i % 3), leader.now_ms).verdict,
               Verdict::rolled_back);
@@ -164,8 +159,8 @@ TEST_F(ASessionWithTooManyMarks, CannotFillTheTableWithinAMomentEither) {
     ASSERT_EQ(vote_in(made_up(i, begin_ms, 1 + i % 3)).verdict, Verdict::rolled_back);
 }
 
-// A flood of rollbacks, of transactions that never were and last a day, while others go about their business.
-TEST_F(ASessionWithTooManyMarks, CannotFillTheTable) {
+// Floods the table with rollbacks of fabricated day-long transactions while other sessions commit.
+TEST_F(ASessionWithTooManyMarks, BoundsTableDuringFlood) {
   for (std::uint32_t i = 0; i < 1'000 * marks_max; ++i) {
     const Xid one = made_up(i, leader.now_ms);
     ASSERT_EQ(leader.table.rollback(one, leader.now_ms).verdict, Verdict::rolled_back);
@@ -181,7 +176,7 @@ TEST_F(ASessionWithTooManyMarks, CannotFillTheTable) {
   }
 }
 
-TEST_F(ASessionWithTooManyMarks, IsNotWhoeverHasFewWhenManyHave) {
+TEST_F(ASessionWithTooManyMarks, NotSetWhenManySessionsHaveFewTombstones) {
   for (std::uint32_t session = 1; session <= 9; ++session) {
     for (std::uint32_t i = 0; i < marks_max / 10; ++i)
       ASSERT_EQ(leader.table.rollback(made_up(i, begin_ms, session), leader.now_ms).verdict,
@@ -191,7 +186,7 @@ TEST_F(ASessionWithTooManyMarks, IsNotWhoeverHasFewWhenManyHave) {
   EXPECT_EQ(vote_in(made_up(7'000, begin_ms, 9)), taken);
 }
 
-TEST(AFarDeadline, IsNoticedAllTheSame) {
+TEST(AFarDeadline, IsEnforcedBySweep) {
   Leader leader;
   leader.xid.timeout_s = day_s;
   (void)leader.vote(prep("a"));

@@ -1,4 +1,4 @@
-// Commit: exactly these preparations, all voted.
+// Tests of commit, which must list exactly the preparations that voted.
 #include <gmock/gmock.h>
 
 #include "tests/state/txn/test_util.h"
@@ -12,7 +12,7 @@ using ::testing::SizeIs;
 
 class ACommit : public ::testing::Test {
  protected:
-  // The preparations of the only decision that was proposed.
+  // Returns the preparations of the single proposed decision.
   std::vector<Preparation> proposed() {
     const auto propose = leader.output().propose;
     EXPECT_THAT(propose, SizeIs(1));
@@ -28,13 +28,13 @@ class ACommit : public ::testing::Test {
     EXPECT_EQ(answer.verdict, Verdict::rolled_back);
     EXPECT_EQ(answer.reason, reason);
     EXPECT_THAT(leader.output().propose, IsEmpty());
-    EXPECT_EQ(leader.commit({prep("a"), prep("b")}).verdict, Verdict::rolled_back) << "for ever";
+    EXPECT_EQ(leader.commit({prep("a"), prep("b")}).verdict, Verdict::rolled_back) << "the outcome is final";
   }
 
   Leader leader;
 };
 
-TEST_F(ACommit, OfExactlyWhatVotedProposesExactlyThat) {
+TEST_F(ACommit, ProposesVotedPreparations) {
   (void)leader.vote(prep("a", 3));
   (void)leader.vote(prep("b", 4));
   EXPECT_EQ(leader.commit({prep("b", 4), prep("a", 3)}), pending);
@@ -42,7 +42,7 @@ TEST_F(ACommit, OfExactlyWhatVotedProposesExactlyThat) {
   EXPECT_THAT(proposed(), ::testing::UnorderedElementsAre(prep("a", 3), prep("b", 4)));
 }
 
-TEST_F(ACommit, ThatIsRepeatedProposesNothingMore) {
+TEST_F(ACommit, DuplicateProposesNothing) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
   (void)proposed();
@@ -50,7 +50,7 @@ TEST_F(ACommit, ThatIsRepeatedProposesNothingMore) {
   EXPECT_TRUE(leader.output().empty());
 }
 
-TEST_F(ACommit, IsAnsweredCommittedOnlyOnceItIsApplied) {
+TEST_F(ACommit, ReportsCommittedOnlyAfterApply) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"));
   (void)leader.commit({prep("a"), prep("b")});
@@ -59,88 +59,86 @@ TEST_F(ACommit, IsAnsweredCommittedOnlyOnceItIsApplied) {
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), committed(2));
 }
 
-TEST_F(ACommit, NamingABranchWithoutAVoteAborts) {
+TEST_F(ACommit, AbortsOnMissingVote) {
   (void)leader.vote(prep("a"));
   expect_aborted_for(Reason::vote_missing, leader.commit({prep("a"), prep("b")}));
 }
 
-TEST_F(ACommit, NamingAnotherNonceThanVotedAborts) {
+TEST_F(ACommit, AbortsOnNonceMismatch) {
   (void)leader.vote(prep("a", 1));
   expect_aborted_for(Reason::vote_missing, leader.commit({prep("a", 2)}));
 }
 
-TEST_F(ACommit, NotNamingAVotedBranchAborts) {
+TEST_F(ACommit, AbortsOnUnlistedVote) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"));
   expect_aborted_for(Reason::vote_not_named, leader.commit({prep("a")}));
 }
 
-TEST_F(ACommit, ComparesSetsAndNotCounts) {
+TEST_F(ACommit, ComparesSetsNotCounts) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"));
   expect_aborted_for(Reason::vote_missing, leader.commit({prep("a"), prep("c")}));
 }
 
-TEST_F(ACommit, NamingOnePreparationTwiceNamesNoOther) {
+TEST_F(ACommit, AbortsIfDuplicateHidesUnlistedVote) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"));
   expect_aborted_for(Reason::vote_not_named, leader.commit({prep("a"), prep("a")}));
 }
 
-TEST_F(ACommit, OfNothingWhileSomethingVotedAborts) {
+TEST_F(ACommit, AbortsOnEmptyListAfterVote) {
   (void)leader.vote(prep("a"));
   expect_aborted_for(Reason::vote_not_named, leader.commit({}));
 }
 
-TEST_F(ACommit, AfterARefusalIsRolledBack) {
+TEST_F(ACommit, RolledBackAfterRefusal) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"), Ballot::refused);
   expect_aborted_for(Reason::vote_refused, leader.commit({prep("a"), prep("b")}));
 }
 
-TEST_F(ACommit, AfterARollbackIsRolledBack) {
+TEST_F(ACommit, RolledBackAfterRollback) {
   (void)leader.vote(prep("a"));
   (void)leader.rollback();
   expect_aborted_for(Reason::asked, leader.commit({prep("a")}));
 }
 
-TEST_F(ACommit, PastItsDeadlineAborts) {
+TEST_F(ACommit, AbortsAfterDeadline) {
   (void)leader.vote(prep("a"));
   leader.now_ms = deadline_ms;
   expect_aborted_for(Reason::past_deadline, leader.commit({prep("a")}));
 }
 
-TEST_F(ACommit, OfAnUnseenTransactionLeavesAMark) {
+TEST_F(ACommit, UnseenTransactionLeavesTombstone) {
   EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::vote_missing));
   EXPECT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leader.vote(prep("a")).verdict, Verdict::rolled_back) << "a vote that arrives late";
 }
 
-TEST_F(ACommit, OfAnUnseenTransactionPastItsDeadlineNeedsNoMark) {
+TEST_F(ACommit, ExpiredUnseenTransactionLeavesNoTombstone) {
   leader.now_ms = deadline_ms;
   EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::past_deadline));
   EXPECT_EQ(leader.commit({}), rolled_back(Reason::past_deadline));
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-// --- nothing to commit
-
-TEST_F(ACommit, OfBranchesThatOnlyReadHasNothingToCommitAndNoRecord) {
+TEST_F(ACommit, ReadOnlyTransactionProposesNothing) {
   (void)leader.vote(prep("a"), Ballot::read_only);
   (void)leader.vote(prep("b"), Ballot::read_only);
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), nothing_to_commit);
   const auto output = leader.output();
   EXPECT_THAT(output.propose, IsEmpty());
   EXPECT_THAT(output.instruct, IsEmpty());
-  EXPECT_EQ(leader.commit({prep("a"), prep("b")}), nothing_to_commit) << "and so it stays";
+  EXPECT_EQ(leader.commit({prep("a"), prep("b")}), nothing_to_commit) << "the outcome is stable";
   EXPECT_EQ(leader.rollback(), nothing_to_commit);
   EXPECT_EQ(leader.outcome(), nothing_to_commit);
   EXPECT_EQ(leader.outcome(prep("a")), nothing_to_commit);
 }
 
-TEST_F(ACommit, OfNoBranchAtAllHasNothingToCommit) { EXPECT_EQ(leader.commit({}), nothing_to_commit); }
+TEST_F(ACommit, EmptyTransactionHasNothingToCommit) { EXPECT_EQ(leader.commit({}), nothing_to_commit); }
 
-TEST_F(ACommit, ThatHadNothingToCommitLeavesAMarkAgainstLateVotes) {
+TEST_F(ACommit, NothingToCommitLeavesTombstone) {
   (void)leader.vote(prep("a"), Ballot::read_only);
   (void)leader.commit({prep("a")});
   EXPECT_EQ(leader.state(), "rolled_back");
@@ -149,21 +147,19 @@ TEST_F(ACommit, ThatHadNothingToCommitLeavesAMarkAgainstLateVotes) {
   EXPECT_THAT(leader.output().propose, IsEmpty());
 }
 
-TEST_F(ACommit, NeedNotNameBranchesThatOnlyRead) {
+TEST_F(ACommit, MayOmitReadOnlyBranches) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"), Ballot::read_only);
   EXPECT_EQ(leader.commit({prep("a")}), pending);
   EXPECT_THAT(proposed(), ::testing::ElementsAre(prep("a")));
 }
 
-TEST_F(ACommit, DecidesOnlyTheBranchesThatHaveSomethingToCommit) {
+TEST_F(ACommit, DecisionExcludesReadOnlyBranches) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"), Ballot::read_only);
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), pending);
   EXPECT_THAT(proposed(), ::testing::ElementsAre(prep("a")));
 }
-
-// --- preparing: branches that were enlisted without a vote
 
 class Preparing : public ACommit {
  protected:
@@ -175,18 +171,18 @@ class Preparing : public ACommit {
   Answer answer;
 };
 
-TEST_F(Preparing, TellsTheEnlistedBranchesAloneToPrepare) {
+TEST_F(Preparing, SendsPrepareOnlyToEnlistedBranches) {
   EXPECT_EQ(answer, pending);
   EXPECT_EQ(leader.state(), "preparing");
   const auto output = leader.output();
   ASSERT_THAT(output.instruct, SizeIs(1));
   EXPECT_EQ(output.instruct[0].action, Action::prepare);
   EXPECT_EQ(output.instruct[0].preparation, prep("s", 0));
-  EXPECT_EQ(output.instruct[0].session, SessionNumber(2)) << "the one that enlisted holds the branch";
+  EXPECT_EQ(output.instruct[0].session, SessionNumber(2)) << "the enlisting session holds the branch";
   EXPECT_THAT(output.propose, IsEmpty());
 }
 
-TEST_F(Preparing, DecidesWithTheLastVote) {
+TEST_F(Preparing, DecidesOnLastVote) {
   EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11), taken);
   EXPECT_EQ(leader.state(), "deciding");
   EXPECT_THAT(proposed(), ::testing::UnorderedElementsAre(prep("a"), prep("s", 4)));
@@ -203,7 +199,7 @@ TEST_F(Preparing, WaitsForEveryVote) {
   EXPECT_EQ(two.state(), "deciding");
 }
 
-TEST_F(Preparing, TellsItsInitiatorIfThereWasNothingToCommitAfterAll) {
+TEST_F(Preparing, SettlesNothingToCommitIfAllReadOnly) {
   Leader shared;
   (void)shared.enlist("s", 11);
   (void)shared.commit({prep("s", 0)});
@@ -214,39 +210,39 @@ TEST_F(Preparing, TellsItsInitiatorIfThereWasNothingToCommitAfterAll) {
   EXPECT_EQ(settled[0].answer, nothing_to_commit);
 }
 
-TEST_F(Preparing, AbortsIfAVoteRefuses) {
+TEST_F(Preparing, AbortsOnRefusal) {
   EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11, Ballot::refused).reason, Reason::vote_refused);
   EXPECT_EQ(leader.state(), "rolling_back");
 }
 
-TEST_F(Preparing, AbortsAtItsDeadline) {
+TEST_F(Preparing, AbortsAtDeadline) {
   leader.time_is(well_past_ms);
   EXPECT_EQ(leader.state(), "rolling_back");
   EXPECT_EQ(leader.outcome(), rolled_back(Reason::past_deadline, 2));
 }
 
-TEST_F(Preparing, AbortsWhenItsInitiatorAsksForIt) {
+TEST_F(Preparing, AbortsOnRollback) {
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::asked, 2));
 }
 
-TEST_F(Preparing, AbortsIfTheBranchWasLostAndIsMadeAnew) {
+TEST_F(Preparing, AbortsOnEnlistmentMismatch) {
   EXPECT_EQ(leader.enlist("s", 12).reason, Reason::enlistment_differs);
   EXPECT_EQ(leader.state(), "rolling_back");
 }
 
-TEST_F(Preparing, TakesNoBranchThatWasNotNamedAndAbortsNothing) {
+TEST_F(Preparing, RejectsUnlistedBranchWithoutAborting) {
   EXPECT_EQ(leader.vote(prep("b")), rolled_back(Reason::voted_after_commit));
   EXPECT_EQ(leader.vote(prep("c"), Ballot::refused), rolled_back(Reason::voted_after_commit));
   EXPECT_EQ(leader.state(), "preparing");
 }
 
-TEST_F(Preparing, IsPendingForARepeatedCommit) {
+TEST_F(Preparing, DuplicateCommitIsPending) {
   (void)leader.output();
   EXPECT_EQ(leader.commit({prep("s", 0), prep("a")}), pending);
-  EXPECT_TRUE(leader.output().empty()) << "nobody is told twice";
+  EXPECT_TRUE(leader.output().empty()) << "no command is repeated";
 }
 
-TEST_F(Preparing, ACommitOfOtherPreparationsIsInvalidAndChangesNothing) {
+TEST_F(Preparing, MismatchedCommitIsInvalid) {
   EXPECT_EQ(leader.commit({prep("a")}), invalid(Reason::names_differ));
   EXPECT_EQ(leader.commit({prep("a"), prep("s", 0), prep("b")}), invalid(Reason::names_differ));
   EXPECT_EQ(leader.state(), "preparing");
@@ -254,12 +250,12 @@ TEST_F(Preparing, ACommitOfOtherPreparationsIsInvalidAndChangesNothing) {
   EXPECT_EQ(leader.state(), "deciding");
 }
 
-TEST_F(Preparing, TheOutcomeIsOpen) {
+TEST_F(Preparing, OutcomeIsOpen) {
   EXPECT_EQ(leader.outcome(), open);
   EXPECT_EQ(leader.outcome(prep("a")), open);
 }
 
-TEST_F(Preparing, ABranchThatDidNotEnlistIsNotNamedWithoutItsNonce) {
+TEST_F(Preparing, RequiresNonceUnlessEnlisted) {
   Leader other;
   (void)other.vote(prep("a"));
   EXPECT_EQ(other.commit({prep("a", 0)}).reason, Reason::vote_missing);

@@ -17,13 +17,13 @@ using test::xid_of;
 
 constexpr std::uint32_t chunk = CommittedBits::chunk_bits;
 
-// Xids that share chunks often, and differ in everything that tells chunks apart.
+// Returns xids that often share a chunk, and that vary in every field of the chunk key.
 Xid any_xid(Random& random) {
   Xid xid = xid_of(static_cast<std::uint32_t>(random.below(3) * chunk + random.below(4) * 300));
   xid.incarnation += static_cast<std::uint32_t>(random.below(2));
   xid.term += static_cast<std::uint32_t>(random.below(2));
   xid.session += static_cast<std::uint32_t>(random.below(3));
-  // One begin for each identity: a number is never used twice within a session.
+  // The begin time follows from the other fields, because a session never reuses a sequence number.
   xid.begin_ms += (xid.sequence * 7 + xid.session * 13 + xid.term) % 50 * 1'000;
   return xid;
 }
@@ -41,7 +41,7 @@ CommittedBits bits_of(const std::vector<Xid>& xids) {
   return bits;
 }
 
-TEST(CommittedBits, HoldExactlyWhatWasSet) {
+TEST(CommittedBits, MatchModel) {
   CommittedBits bits;
   std::set<Xid> model;
   Random random(1);
@@ -56,7 +56,7 @@ TEST(CommittedBits, HoldExactlyWhatWasSet) {
   EXPECT_GT(model.size(), 60u);
 }
 
-TEST(CommittedBits, TellTheLastNumberOfAChunkFromTheFirstOfTheNext) {
+TEST(CommittedBits, DistinguishChunkBoundaries) {
   const CommittedBits bits = bits_of({xid_of(chunk - 1), xid_of(Xid::sequence_max)});
   EXPECT_TRUE(bits.has(xid_of(chunk - 1)));
   EXPECT_TRUE(bits.has(xid_of(Xid::sequence_max)));
@@ -64,7 +64,7 @@ TEST(CommittedBits, TellTheLastNumberOfAChunkFromTheFirstOfTheNext) {
   EXPECT_FALSE(bits.has(xid_of(0)));
 }
 
-TEST(CommittedBits, AreDroppedAChunkAtATimeOnceAllItsDeadlinesAreBeforeTheHorizon) {
+TEST(CommittedBits, DropWholeChunksBeforeHorizon) {
   Random random(2);
   const std::vector<Xid> xids = some_xids(3, 200);
   for (int i = 0; i < 50; ++i) {
@@ -83,7 +83,7 @@ TEST(CommittedBits, AreDroppedAChunkAtATimeOnceAllItsDeadlinesAreBeforeTheHorizo
   }
 }
 
-TEST(CommittedBits, KeepADeadlineThatIsExactlyTheHorizon) {
+TEST(CommittedBits, KeepDeadlineEqualToHorizon) {
   CommittedBits bits = bits_of({xid_of()});
   bits.drop_before(xid_of().deadline_ms());
   EXPECT_TRUE(bits.has(xid_of()));
@@ -91,14 +91,14 @@ TEST(CommittedBits, KeepADeadlineThatIsExactlyTheHorizon) {
   EXPECT_FALSE(bits.has(xid_of()));
 }
 
-TEST(CommittedBits, GiveBackTheRoomOfWhatTheyDrop) {
+TEST(CommittedBits, FreeDroppedChunks) {
   CommittedBits bits = bits_of(some_xids(4, 300));
   EXPECT_GT(bits.bytes(), 0u);
   bits.drop_before(~std::uint64_t{0});
   EXPECT_EQ(bits.bytes(), 0u);
 }
 
-TEST(CommittedBits, SayWhereTheOlderHalfOfTheirChunksEnds) {
+TEST(CommittedBits, MedianExpirySplitsChunksInHalf) {
   EXPECT_EQ(CommittedBits().past_older_half_ms(), 0u);
   CommittedBits bits;
   for (std::uint32_t i = 0; i < 10; ++i) {
@@ -111,7 +111,7 @@ TEST(CommittedBits, SayWhereTheOlderHalfOfTheirChunksEnds) {
   EXPECT_EQ(bits.bytes(), before / 2);
 }
 
-// From all chunks, sorted.
+// Computes the expected value by sorting all chunks.
 std::uint64_t past_older_half_of(const Pages<CommittedBits::Chunk>::Frozen& chunks) {
   std::vector<std::uint64_t> minutes;
   for (std::size_t slot = 0; slot < chunks.slots(); ++slot) {
@@ -121,7 +121,7 @@ std::uint64_t past_older_half_of(const Pages<CommittedBits::Chunk>::Frozen& chun
   return minutes.empty() ? 0 : (minutes[(minutes.size() - 1) / 2] + 1) * 60'000;
 }
 
-TEST(CommittedBits, SayWhereTheOlderHalfEndsWhateverWasSetDroppedAndLoaded) {
+TEST(CommittedBits, MedianExpiryMatchesModel) {
   Random random(8);
   CommittedBits bits;
   for (int i = 0; i < 2'000; ++i) {
@@ -141,9 +141,9 @@ TEST(CommittedBits, SayWhereTheOlderHalfEndsWhateverWasSetDroppedAndLoaded) {
   }
 }
 
-// A leader asks at each tick while the bits are over their budget. Looking at all chunks would take a minute
-// here.
-TEST(CommittedBits, AreNotSearchedForWhereTheirOlderHalfEnds) {
+// A leader calls this on every tick while the bitmaps exceed their budget. Scanning all chunks would make
+// this test take a minute.
+TEST(CommittedBits, MedianExpiryDoesNotScanChunks) {
   CommittedBits bits;
   for (std::uint32_t i = 0; i < 200'000; ++i) {
     Xid xid = xid_of(i * chunk);
@@ -155,7 +155,7 @@ TEST(CommittedBits, AreNotSearchedForWhereTheirOlderHalfEnds) {
   EXPECT_LT(std::chrono::steady_clock::now() - began, std::chrono::seconds(2));
 }
 
-TEST(CommittedBits, HaveADigestThatDoesNotDependOnTheOrder) {
+TEST(CommittedBits, DigestIsOrderIndependent) {
   std::vector<Xid> xids = some_xids(5, 300);
   const std::uint64_t digest = bits_of(xids).digest();
   std::reverse(xids.begin(), xids.end());
@@ -164,14 +164,14 @@ TEST(CommittedBits, HaveADigestThatDoesNotDependOnTheOrder) {
   EXPECT_EQ(bits_of(xids).digest(), digest);
 }
 
-TEST(CommittedBits, HaveAnotherDigestWithOneBitMore) {
+TEST(CommittedBits, DigestDependsOnEveryBit) {
   const CommittedBits one = bits_of({xid_of(5)});
   EXPECT_NE(one.digest(), CommittedBits().digest());
   EXPECT_NE(one.digest(), bits_of({xid_of(6)}).digest());
   EXPECT_NE(one.digest(), bits_of({xid_of(5), xid_of(6)}).digest());
 }
 
-TEST(CommittedBits, AreTheSameThroughASnapshotTakenWhileTheyChange) {
+TEST(CommittedBits, SnapshotIgnoresLaterChanges) {
   const std::vector<Xid> before = some_xids(6, 200);
   CommittedBits bits = bits_of(before);
   const auto frozen = bits.freeze();

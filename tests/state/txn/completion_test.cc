@@ -1,4 +1,4 @@
-// Rollback, questions, and the way from an end to its last confirmation.
+// Tests of rollback, outcome queries and phase two.
 #include <gmock/gmock.h>
 
 #include "tests/state/txn/test_util.h"
@@ -15,19 +15,19 @@ class ARollback : public ::testing::Test {
   Leader leader;
 };
 
-TEST_F(ARollback, OfAnOpenTransactionAbortsItAndTellsWhoPrepared) {
+TEST_F(ARollback, AbortsAndNotifiesPreparedBranches) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"), Ballot::read_only);
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::asked, 1));
   EXPECT_EQ(leader.state(), "rolling_back");
   const auto output = leader.output();
-  ASSERT_THAT(output.instruct, SizeIs(1)) << "a branch that only read has left";
+  ASSERT_THAT(output.instruct, SizeIs(1)) << "a read-only branch gets no command";
   EXPECT_EQ(output.instruct[0].action, Action::rollback);
   EXPECT_EQ(output.instruct[0].preparation, prep("a"));
   EXPECT_THAT(output.propose, IsEmpty()) << "an abort costs no record";
 }
 
-TEST_F(ARollback, TellsEnlistedBranchesToo) {
+TEST_F(ARollback, NotifiesEnlistedBranches) {
   (void)leader.enlist("s", 11);
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::asked, 1));
   const auto instruct = leader.output().instruct;
@@ -37,22 +37,22 @@ TEST_F(ARollback, TellsEnlistedBranchesToo) {
   EXPECT_EQ(leader.state(), "rolled_back");
 }
 
-TEST_F(ARollback, OfAnUnseenTransactionLeavesAMark) {
+TEST_F(ARollback, UnseenTransactionLeavesTombstone) {
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::asked));
   EXPECT_EQ(leader.state(), "rolled_back");
   const auto settled = leader.output().settled;
   ASSERT_THAT(settled, SizeIs(1));
-  EXPECT_TRUE(settled[0].finished) << "nothing is left to be undone";
+  EXPECT_TRUE(settled[0].finished) << "no branch needs a rollback";
   EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::asked));
 }
 
-TEST_F(ARollback, OfAnUnseenTransactionPastItsDeadlineNeedsNoMark) {
+TEST_F(ARollback, ExpiredUnseenTransactionLeavesNoTombstone) {
   leader.now_ms = deadline_ms;
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::past_deadline));
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(ARollback, WhileDecidingIsPendingAndAbortsNothing) {
+TEST_F(ARollback, IsPendingWhileDeciding) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
   EXPECT_EQ(leader.rollback(), pending);
@@ -61,18 +61,18 @@ TEST_F(ARollback, WhileDecidingIsPendingAndAbortsNothing) {
   EXPECT_EQ(leader.outcome(), committed(1));
 }
 
-TEST_F(ARollback, OfACommittedTransactionIsToldSo) {
+TEST_F(ARollback, ReportsCommittedAfterDecision) {
   leader.decide({prep("a")});
   EXPECT_EQ(leader.rollback(), committed(1));
   EXPECT_EQ(leader.state(), "committing");
 }
 
-TEST_F(ARollback, KeepsItsFirstReason) {
+TEST_F(ARollback, KeepsFirstReason) {
   (void)leader.vote(prep("a"), Ballot::refused);
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::vote_refused));
 }
 
-TEST_F(ARollback, FollowsADecisionThatItsSagaRefuses) {
+TEST_F(ARollback, FollowsRejectedSagaStepDecision) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
   leader.table.refused(leader.xid);
@@ -82,9 +82,7 @@ TEST_F(ARollback, FollowsADecisionThatItsSagaRefuses) {
   EXPECT_EQ(instruct[0].action, Action::rollback);
 }
 
-// --- what must never happen stops the node
-
-TEST(ALeader, StopsAtADecisionThatItDidNotPropose) {
+TEST(ALeader, FailOnUnproposedDecision) {
   make_checks_throw();
   Leader leader;
   const auto expect_stop = [&] {
@@ -98,20 +96,18 @@ TEST(ALeader, StopsAtADecisionThatItDidNotPropose) {
   expect_stop();
 }
 
-TEST(ALeader, NoticesATransactionThatIsRolledBackHereAndCommittedOnRecord) {
+TEST(ALeader, DetectRollbackOfCommittedTransaction) {
   make_checks_throw();
   Leader leader;
   (void)leader.rollback();
   (void)leader.decisions.decide(decide_of(leader.xid, {prep("a")}), Term(term));
   EXPECT_THROW(leader.table.check_invariants(), CheckFailed);
-  leader.time_is(well_past_ms);  // drops the mark, because the invariants are checked again at the end
+  leader.time_is(well_past_ms);  // drops the tombstone, because ~Leader checks the invariants
 }
-
-// --- questions
 
 class AQuestion : public ARollback {};
 
-TEST_F(AQuestion, OfAnOpenTransactionIsAnsweredOpenAndChangesNothing) {
+TEST_F(AQuestion, OpenTransactionIsUnaffected) {
   (void)leader.vote(prep("a"));
   EXPECT_EQ(leader.outcome(), open);
   EXPECT_EQ(leader.outcome(prep("a")), open);
@@ -121,46 +117,46 @@ TEST_F(AQuestion, OfAnOpenTransactionIsAnsweredOpenAndChangesNothing) {
   EXPECT_EQ(leader.commit({prep("a")}), pending);
 }
 
-TEST_F(AQuestion, OfABranchThatIsInvolvedMarksWhatIsUnseenAndThenAnswers) {
+TEST_F(AQuestion, BranchAbortsUnseenTransaction) {
   EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::outcome_asked));
   EXPECT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::outcome_asked)) << "its vote may arrive late";
 }
 
-TEST_F(AQuestion, OfTheInitiatorEndingItsTransactionMarksToo) {
+TEST_F(AQuestion, InitiatorAbortsUnseenTransaction) {
   EXPECT_EQ(leader.outcome(), rolled_back(Reason::outcome_asked));
   EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::outcome_asked));
 }
 
-TEST_F(AQuestion, OfAWatcherNeverMarks) {
+TEST_F(AQuestion, WatcherLeavesNoTombstone) {
   EXPECT_EQ(leader.watch(), open);
   EXPECT_EQ(leader.watch(prep("a")), open);
   EXPECT_EQ(leader.state(), "unseen");
   leader.decide({prep("a")});
-  EXPECT_EQ(leader.watch(), committed(1)) << "and keeps nothing from being committed";
+  EXPECT_EQ(leader.watch(), committed(1)) << "the query does not prevent the commit";
 }
 
-TEST_F(AQuestion, OfAWatcherPastTheDeadlineAbortsNothing) {
+TEST_F(AQuestion, WatcherDoesNotAbortAfterDeadline) {
   (void)leader.vote(prep("a"));
   leader.now_ms = deadline_ms;
   EXPECT_EQ(leader.watch(), open);
   EXPECT_EQ(leader.state(), "open");
 }
 
-TEST_F(AQuestion, PastTheDeadlineOfWhatIsUnseenIsRolledBackWithoutAMark) {
+TEST_F(AQuestion, ExpiredUnseenTransactionLeavesNoTombstone) {
   leader.now_ms = deadline_ms;
   EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::past_deadline));
   EXPECT_EQ(leader.watch(), rolled_back(Reason::past_deadline));
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AQuestion, PastTheDeadlineOfWhatIsOpenAbortsIt) {
+TEST_F(AQuestion, AbortsExpiredOpenTransaction) {
   (void)leader.vote(prep("a"));
   leader.now_ms = deadline_ms;
   EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::past_deadline, 1));
 }
 
-TEST_F(AQuestion, WhileDecidingIsPendingForWhatTheDecisionNames) {
+TEST_F(AQuestion, PendingWhileDeciding) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
   EXPECT_EQ(leader.outcome(), pending);
@@ -168,7 +164,7 @@ TEST_F(AQuestion, WhileDecidingIsPendingForWhatTheDecisionNames) {
   EXPECT_EQ(leader.watch(), pending);
 }
 
-TEST_F(AQuestion, WhileDecidingIsRolledBackForAnotherPreparation) {
+TEST_F(AQuestion, OtherPreparationIsRolledBackWhileDeciding) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
   EXPECT_EQ(leader.outcome(prep("a", 2)), rolled_back(Reason::another_preparation));
@@ -176,7 +172,7 @@ TEST_F(AQuestion, WhileDecidingIsRolledBackForAnotherPreparation) {
   EXPECT_EQ(leader.state(), "deciding");
 }
 
-TEST_F(AQuestion, AfterTheDecisionIsCommittedForWhatItNamesAndRolledBackForAllElse) {
+TEST_F(AQuestion, OnlyDecidedPreparationsAreCommitted) {
   leader.decide({prep("a")});
   EXPECT_EQ(leader.outcome(), committed(1));
   EXPECT_EQ(leader.outcome(prep("a")), committed(1));
@@ -184,7 +180,7 @@ TEST_F(AQuestion, AfterTheDecisionIsCommittedForWhatItNamesAndRolledBackForAllEl
   EXPECT_EQ(leader.outcome(prep("b")), rolled_back(Reason::another_preparation));
 }
 
-TEST_F(AQuestion, SaysHowManyBranchesHaveNotUndoneBesideRolledBack) {
+TEST_F(AQuestion, ReportsUnfinishedBranches) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"));
   (void)leader.rollback();
@@ -194,8 +190,6 @@ TEST_F(AQuestion, SaysHowManyBranchesHaveNotUndoneBesideRolledBack) {
   leader.confirm(prep("b"), Action::rollback);
   EXPECT_EQ(leader.outcome(), rolled_back(Reason::asked, 0));
 }
-
-// --- phase two
 
 class Committing : public ::testing::Test {
  protected:
@@ -209,7 +203,7 @@ class Committing : public ::testing::Test {
   Leader leader;
 };
 
-TEST_F(Committing, TellsEachPreparationOfTheDecisionAndSettlesThoseWhoWait) {
+TEST_F(Committing, SendsCommitAndSettles) {
   const auto output = leader.output();
   ASSERT_THAT(output.instruct, SizeIs(2));
   EXPECT_EQ(output.instruct[0].action, Action::commit);
@@ -221,7 +215,7 @@ TEST_F(Committing, TellsEachPreparationOfTheDecisionAndSettlesThoseWhoWait) {
   EXPECT_THAT(output.finished, IsEmpty());
 }
 
-TEST_F(Committing, IsFinishedWhenEveryBranchHasConfirmed) {
+TEST_F(Committing, FinishesAfterAllConfirmations) {
   (void)leader.output();
   leader.confirm(prep("a"), Action::commit);
   EXPECT_TRUE(leader.output().empty());
@@ -234,10 +228,10 @@ TEST_F(Committing, IsFinishedWhenEveryBranchHasConfirmed) {
   EXPECT_EQ(output.settled[0].answer, committed());
   EXPECT_THAT(output.settled[0].branches, SizeIs(3));
   EXPECT_EQ(leader.state(), "unseen");
-  EXPECT_EQ(leader.outcome(prep("a")), committed()) << "the record tells it";
+  EXPECT_EQ(leader.outcome(prep("a")), committed()) << "from the replicated decision";
 }
 
-TEST_F(Committing, IgnoresConfirmationsThatAreRepeatedOrStrange) {
+TEST_F(Committing, IgnoresDuplicateAndUnknownConfirmations) {
   leader.confirm(prep("a"), Action::commit);
   leader.confirm(prep("a"), Action::commit);
   leader.confirm(prep("a", 2), Action::commit);
@@ -249,20 +243,20 @@ TEST_F(Committing, IgnoresConfirmationsThatAreRepeatedOrStrange) {
   EXPECT_EQ(leader.state(), "committing");
 }
 
-TEST_F(Committing, DoesNotEndAtItsDeadline) {
+TEST_F(Committing, ContinuesAfterDeadline) {
   leader.time_is(well_past_ms);
   EXPECT_EQ(leader.state(), "committing");
   EXPECT_EQ(leader.outcome(prep("a")), committed(2));
 }
 
-TEST_F(Committing, CountsABranchThatAnOperatorEndedAsConfirmed) {
+TEST_F(Committing, CountsForcedBranchAsConfirmed) {
   (void)leader.output();
   leader.confirm(prep("a"), Action::commit);
   leader.table.force(leader.xid, branch("b"));
   EXPECT_THAT(leader.output().finished, SizeIs(1));
 }
 
-TEST_F(Committing, AConfirmationBeforeTheEndCountsForNothing) {
+TEST_F(Committing, IgnoresConfirmationBeforeDecision) {
   Leader early;
   (void)early.vote(prep("a"));
   early.confirm(prep("a"), Action::commit);
@@ -276,8 +270,6 @@ TEST_F(Committing, AConfirmationBeforeTheEndCountsForNothing) {
   EXPECT_EQ(early.outcome(), committed(1));
 }
 
-// --- decisions of earlier terms
-
 class ALaterLeader : public ::testing::Test {
  protected:
   ALaterLeader() {
@@ -290,7 +282,7 @@ class ALaterLeader : public ::testing::Test {
   OpenTransactions later{OpenOptions(), Term(term + 1), former.decisions};
 };
 
-TEST_F(ALaterLeader, TakesUpWhatIsUnfinished) {
+TEST_F(ALaterLeader, ResumesUnfinishedDecision) {
   later.resume(decision());
   const auto output = later.take_output();
   ASSERT_THAT(output.instruct, SizeIs(2));
@@ -304,7 +296,7 @@ TEST_F(ALaterLeader, TakesUpWhatIsUnfinished) {
   later.check_invariants();
 }
 
-TEST_F(ALaterLeader, DoesNotRepeatWhatIsFinishedOrTakenUp) {
+TEST_F(ALaterLeader, SkipsFinishedOrResumedDecision) {
   later.resume(decision());
   (void)later.take_output();
   later.resume(decision());
@@ -315,7 +307,7 @@ TEST_F(ALaterLeader, DoesNotRepeatWhatIsFinishedOrTakenUp) {
   EXPECT_TRUE(third.take_output().empty());
 }
 
-TEST_F(ALaterLeader, LeavesAloneWhatAnOperatorEnded) {
+TEST_F(ALaterLeader, SkipsForcedBranch) {
   (void)former.decisions.force({begin_ms, former.xid, branch("a"), true, "ann", "gone"});
   later.resume(decision());
   ASSERT_EQ(later.take_output().instruct.size(), 1u);
@@ -323,7 +315,7 @@ TEST_F(ALaterLeader, LeavesAloneWhatAnOperatorEnded) {
   EXPECT_THAT(later.take_output().finished, SizeIs(1));
 }
 
-TEST_F(ALaterLeader, FinishesAtOnceWhatAnOperatorEndedAltogether) {
+TEST_F(ALaterLeader, FinishesIfAllBranchesAreForced) {
   (void)former.decisions.force({begin_ms, former.xid, branch("a"), true, "ann", "gone"});
   (void)former.decisions.force({begin_ms, former.xid, branch("b"), true, "ann", "gone"});
   later.resume(decision());
@@ -333,7 +325,7 @@ TEST_F(ALaterLeader, FinishesAtOnceWhatAnOperatorEndedAltogether) {
   EXPECT_EQ(later.size(), 0u);
 }
 
-TEST_F(ALaterLeader, AnswersFromTheDecisionBeforeItHasTakenItUp) {
+TEST_F(ALaterLeader, RespondsFromDecisionBeforeResuming) {
   EXPECT_EQ(later.outcome(former.xid, prep("a"), Asker::involved, begin_ms), committed());
   EXPECT_EQ(later.outcome(former.xid, prep("a", 2), Asker::involved, begin_ms),
             rolled_back(Reason::another_preparation));

@@ -1,4 +1,4 @@
-// Deadlines, marks, and limits.
+// Tests of deadlines, tombstones and admission limits.
 #include <gmock/gmock.h>
 
 #include "tests/state/txn/test_util.h"
@@ -15,7 +15,7 @@ class TheDeadline : public ::testing::Test {
   Leader leader;
 };
 
-TEST_F(TheDeadline, AbortsWhatIsOpen) {
+TEST_F(TheDeadline, AbortsOpenTransaction) {
   (void)leader.vote(prep("a"));
   leader.time_is(deadline_ms - 1);
   EXPECT_EQ(leader.state(), "open");
@@ -28,7 +28,7 @@ TEST_F(TheDeadline, AbortsWhatIsOpen) {
   EXPECT_EQ(output.settled[0].answer, rolled_back(Reason::past_deadline, 1));
 }
 
-TEST_F(TheDeadline, NeverEndsWhatIsDeciding) {
+TEST_F(TheDeadline, NeverAbortsProposedDecision) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
   leader.time_is(well_past_ms);
@@ -36,22 +36,22 @@ TEST_F(TheDeadline, NeverEndsWhatIsDeciding) {
   EXPECT_EQ(leader.commit({prep("a")}), pending);
   EXPECT_EQ(leader.rollback(), pending);
   leader.apply_proposals();
-  EXPECT_EQ(leader.outcome(prep("a")), committed(1)) << "proposed, it may yet be committed";
+  EXPECT_EQ(leader.outcome(prep("a")), committed(1)) << "a proposed decision can still commit";
 }
 
-TEST_F(TheDeadline, AnInstantBeforeItACommitStillCounts) {
+TEST_F(TheDeadline, AcceptsCommitJustBeforeDeadline) {
   (void)leader.vote(prep("a"));
   leader.time_is(deadline_ms - 1);
   EXPECT_EQ(leader.commit({prep("a")}), pending);
 }
 
-TEST_F(TheDeadline, FromItOnACommitIsRefusedThoughNothingHasNoticedItYet) {
+TEST_F(TheDeadline, RejectsCommitAtDeadlineBeforeTick) {
   (void)leader.vote(prep("a"));
   leader.now_ms = deadline_ms;
   EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::past_deadline, 1));
 }
 
-TEST_F(TheDeadline, OfManyAreAllNoticedInTime) {
+TEST_F(TheDeadline, ExpiresManyOverSeveralTicks) {
   constexpr std::uint32_t many = 50'000;
   for (std::uint32_t i = 1; i <= many; ++i) {
     Vote vote = leader.vote_of(prep("a"), Ballot::prepared);
@@ -62,14 +62,12 @@ TEST_F(TheDeadline, OfManyAreAllNoticedInTime) {
   std::size_t ticks = 0;
   for (; leader.table.count(State::open) > 0 && ticks < 100; ++ticks) leader.time_is(deadline_ms + 2 * many);
   EXPECT_EQ(leader.table.count(State::rolling_back), many);
-  EXPECT_GT(ticks, 1u) << "no single tick does all of it";
+  EXPECT_GT(ticks, 1u) << "the work per tick is bounded";
 }
-
-// --- marks
 
 class AMark : public TheDeadline {};
 
-TEST_F(AMark, IsKeptUntilTheDeadline) {
+TEST_F(AMark, KeptUntilDeadline) {
   (void)leader.rollback();
   leader.time_is(deadline_ms - 1);
   EXPECT_EQ(leader.state(), "rolled_back");
@@ -77,9 +75,9 @@ TEST_F(AMark, IsKeptUntilTheDeadline) {
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AMark, IsNotDroppedWhileAVoteWouldStillBeTaken) {
+TEST_F(AMark, KeptWhileVoteCouldBeAccepted) {
   (void)leader.rollback();
-  // Through the steps of the deadline's notice, one instant after the other.
+  // Crosses the deadline buckets one millisecond at a time.
   for (std::uint64_t now_ms = deadline_ms - 200; now_ms < deadline_ms + 200; ++now_ms) {
     leader.time_is(now_ms);
     ASSERT_EQ(leader.vote(prep("a")).verdict, Verdict::rolled_back) << now_ms - deadline_ms;
@@ -87,7 +85,7 @@ TEST_F(AMark, IsNotDroppedWhileAVoteWouldStillBeTaken) {
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AMark, WhenItIsGoneEverythingIsRefusedByTheDeadline) {
+TEST_F(AMark, DeadlineRejectsRequestsAfterDrop) {
   (void)leader.rollback();
   leader.time_is(well_past_ms);
   ASSERT_EQ(leader.state(), "unseen");
@@ -97,7 +95,7 @@ TEST_F(AMark, WhenItIsGoneEverythingIsRefusedByTheDeadline) {
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AMark, OfAnAbortIsKeptUntilTheLastConfirmationEvenPastTheDeadline) {
+TEST_F(AMark, KeptAfterDeadlineUntilConfirmed) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"));
   (void)leader.rollback();
@@ -112,7 +110,7 @@ TEST_F(AMark, OfAnAbortIsKeptUntilTheLastConfirmationEvenPastTheDeadline) {
   EXPECT_TRUE(settled.back().finished);
 }
 
-TEST_F(AMark, OfAnAbortIsKeptUntilTheDeadlineEvenPastTheLastConfirmation) {
+TEST_F(AMark, KeptAfterConfirmationUntilDeadline) {
   (void)leader.vote(prep("a"));
   (void)leader.rollback();
   leader.confirm(prep("a"), Action::rollback);
@@ -122,14 +120,14 @@ TEST_F(AMark, OfAnAbortIsKeptUntilTheDeadlineEvenPastTheLastConfirmation) {
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AMark, OfWhatAbortedAtTheDeadlineWithNobodyToTellIsNotKept) {
+TEST_F(AMark, NotKeptAfterTimeoutWithoutWork) {
   (void)leader.vote(prep("a"), Ballot::read_only);
   leader.time_is(well_past_ms);
   EXPECT_EQ(leader.state(), "unseen");
   EXPECT_EQ(leader.output().settled.size(), 1u);
 }
 
-TEST_F(AMark, OfAnAbortTakesOnlyConfirmationsOfARollback) {
+TEST_F(AMark, AcceptsOnlyRollbackConfirmations) {
   (void)leader.vote(prep("a"));
   (void)leader.rollback();
   leader.confirm(prep("a"), Action::commit);
@@ -137,7 +135,7 @@ TEST_F(AMark, OfAnAbortTakesOnlyConfirmationsOfARollback) {
   EXPECT_EQ(leader.outcome(), rolled_back(Reason::asked, 1));
 }
 
-// --- limits: over one, new transactions are refused, and nothing changes
+// Exceeding a limit rejects new transactions and changes nothing else.
 
 Xid other_xid(std::uint32_t nth) { return xid_of(100 + nth); }
 
@@ -162,13 +160,13 @@ void expect_nothing_begins(Leader& leader, Reason limit) {
   EXPECT_TRUE(leader.output().empty());
 }
 
-TEST(TooManyOpenTransactions, KeepNewOnesFromBeginning) {
+TEST(TooManyOpenTransactions, RejectNewTransactions) {
   Leader leader({.open_max = 3});
   fill_with_open(leader, 3);
   expect_nothing_begins(leader, Reason::too_many_open);
 }
 
-TEST(TooManyOpenTransactions, OfOneSessionKeepNobodyElseFromBeginning) {
+TEST(TooManyOpenTransactions, DoNotBlockOtherSessions) {
   Leader leader({.open_max = 10});
   for (std::uint32_t i = 0; i < 5; ++i) {
     leader.xid = other_xid(i);
@@ -182,17 +180,17 @@ TEST(TooManyOpenTransactions, OfOneSessionKeepNobodyElseFromBeginning) {
   leader.xid = other_xid(0);
   (void)leader.rollback();
   leader.xid = other_xid(5);
-  EXPECT_EQ(leader.vote(prep("a")), taken) << "and one that has ended makes room for one";
+  EXPECT_EQ(leader.vote(prep("a")), taken) << "a finished transaction frees capacity";
 }
 
-TEST(TooManyOpenTransactions, DoNotKeepThoseThatAreThereFromGoingOn) {
+TEST(TooManyOpenTransactions, DoNotBlockExistingTransactions) {
   Leader leader({.open_max = 1});
   (void)leader.vote(prep("a"));
   EXPECT_EQ(leader.vote(prep("b")), taken);
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), pending);
 }
 
-TEST(TooManyOpenTransactions, CountWhatIsBeingDecidedAndNotWhatIsDecided) {
+TEST(TooManyOpenTransactions, CountDecidingButNotCommitting) {
   Leader leader({.open_max = 1});
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
@@ -203,7 +201,7 @@ TEST(TooManyOpenTransactions, CountWhatIsBeingDecidedAndNotWhatIsDecided) {
   EXPECT_EQ(leader.table.vote(vote, leader.now_ms), taken);
 }
 
-TEST(TooManyOpenTransactions, CountWhatIsBeingPrepared) {
+TEST(TooManyOpenTransactions, CountPreparing) {
   Leader leader({.open_max = 1});
   (void)leader.enlist("a", 11);
   (void)leader.commit({prep("a", 0)});
@@ -213,25 +211,25 @@ TEST(TooManyOpenTransactions, CountWhatIsBeingPrepared) {
   expect_nothing_begins(leader, Reason::too_many_open);
 }
 
-TEST(TooManyOpenTransactions, DoNotKeepAnUnseenOneFromBeingRolledBack) {
+TEST(TooManyOpenTransactions, DoNotBlockRollback) {
   Leader leader({.open_max = 1});
   fill_with_open(leader, 1);
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::asked));
 }
 
-TEST(TooManyMarks, KeepNobodyElseFromBeginning) {
+TEST(TooManyMarks, DoNotBlockOtherSessions) {
   Leader leader({.marks_max = 3});
   fill_with_marks(leader, 3);
   leader.xid.session = 2;
   EXPECT_EQ(leader.vote(prep("a")), taken);
 }
 
-TEST(TooManyMarks, AreNotForgotten) {
+TEST(TooManyMarks, PreserveOutcomes) {
   Leader leader({.marks_max = 3});
   fill_with_marks(leader, 30);
   EXPECT_LE(leader.table.marks(), 3u);
   EXPECT_EQ(leader.rollback().verdict, Verdict::rolled_back);
-  EXPECT_EQ(leader.state(), "unseen") << "its session is ended instead";
+  EXPECT_EQ(leader.state(), "unseen") << "the session's watermark covers it";
   EXPECT_EQ(leader.vote(prep("a")).verdict, Verdict::rolled_back);
   for (std::uint32_t i = 0; i < 30; ++i) {
     leader.xid = other_xid(i);
@@ -239,14 +237,14 @@ TEST(TooManyMarks, AreNotForgotten) {
   }
 }
 
-TEST(TooManyMarks, DoNotKeepOpenTransactionsFromEnding) {
+TEST(TooManyMarks, DoNotBlockRollback) {
   Leader leader({.marks_max = 1});
   (void)leader.vote(prep("a"));
   fill_with_marks(leader, 1);
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::asked, 1));
 }
 
-TEST(TooManyMarks, EndWithTheirDeadlines) {
+TEST(TooManyMarks, ExpireAtDeadline) {
   Leader leader({.marks_max = 1});
   fill_with_marks(leader, 1);
   leader.time_is(well_past_ms);
@@ -254,7 +252,7 @@ TEST(TooManyMarks, EndWithTheirDeadlines) {
   EXPECT_EQ(leader.vote(prep("a")), taken);
 }
 
-TEST(TooManyUndeliveredDecisions, KeepNewTransactionsFromBeginning) {
+TEST(TooManyUndeliveredDecisions, RejectNewTransactions) {
   Leader leader({.undelivered_max = 1});
   leader.decide({prep("a")});
   (void)leader.output();
@@ -262,7 +260,7 @@ TEST(TooManyUndeliveredDecisions, KeepNewTransactionsFromBeginning) {
   expect_nothing_begins(leader, Reason::too_many_undelivered);
 }
 
-TEST(TooManyUndeliveredDecisions, OfOneSessionKeepOnlyItFromBeginningMore) {
+TEST(TooManyUndeliveredDecisions, BlockOnlyTheirSession) {
   Leader leader({.undelivered_max = 4});
   for (std::uint32_t i = 0; i < 2; ++i) {
     leader.xid = other_xid(i);
@@ -275,7 +273,7 @@ TEST(TooManyUndeliveredDecisions, OfOneSessionKeepOnlyItFromBeginningMore) {
   EXPECT_EQ(leader.vote(prep("a")), taken);
 }
 
-TEST(TooManyDecisions, OfOneSessionKeepOnlyItFromBeginningMore) {
+TEST(TooManyDecisions, BlockOnlyTheirSession) {
   Leader leader({.decisions_max = 4});
   for (std::uint32_t i = 0; i < 2; ++i) {
     leader.xid = other_xid(i);
@@ -293,13 +291,13 @@ TEST(TooManyDecisions, OfOneSessionKeepOnlyItFromBeginningMore) {
   EXPECT_EQ(leader.vote(prep("a")), taken) << "they are dropped";
 }
 
-TEST(TooManyBranches, AreNotTaken) {
+TEST(TooManyBranches, AreRejected) {
   Leader leader({.branches_max = 2});
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"));
   EXPECT_EQ(leader.vote(prep("c")), invalid(Reason::too_many_branches));
   EXPECT_EQ(leader.enlist("d", 11), invalid(Reason::too_many_branches));
-  EXPECT_EQ(leader.vote(prep("a")), taken) << "a repeat is none more";
+  EXPECT_EQ(leader.vote(prep("a")), taken) << "a duplicate does not count";
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), pending);
 }
 
@@ -310,7 +308,7 @@ TEST(TooManyBranches, MayStillRefuse) {
   EXPECT_EQ(leader.table.find(leader.xid)->branches.size(), 1u) << "it is not kept";
 }
 
-TEST(TooManyResources, KeepNewNamesOutAndNotThoseThatAreKnown) {
+TEST(TooManyResources, RejectOnlyNewNames) {
   Leader leader({.resources_max = 1});
   leader.decide({prep("a")});
   leader.xid = xid_of(2);
@@ -320,7 +318,7 @@ TEST(TooManyResources, KeepNewNamesOutAndNotThoseThatAreKnown) {
   EXPECT_EQ(leader.table.vote(vote, leader.now_ms), overloaded(Reason::too_many_resources));
 }
 
-TEST(TooManyResources, DoNotComeOfTransactionsThatWereOpenTogether) {
+TEST(TooManyResources, AreLimitedAcrossConcurrentTransactions) {
   Leader leader({.resources_max = 2});
   for (std::uint32_t i = 1; i <= 3; ++i) {
     leader.xid = xid_of(i);

@@ -1,5 +1,4 @@
-// Decisions against a model that is too simple to be wrong, under thousands of random commands; and replicas
-// against each other.
+// Compares Decisions with a simple model, and replicas with each other, under random commands.
 #include <algorithm>
 #include <memory>
 #include <set>
@@ -23,7 +22,7 @@ struct EntryOfTerm {
 };
 using Command = std::variant<EntryOfTerm, Finish, Advance, Force>;
 
-// One plain set of records, searched from end to end.
+// A list of records with linear search.
 class Model {
  public:
   void apply(const Command& command) {
@@ -35,7 +34,7 @@ class Model {
     }
     return nullptr;
   }
-  // Decided at some time.
+  // Returns whether the xid was ever decided.
   [[nodiscard]] bool committed(const Xid& xid) const {
     return std::any_of(records_.begin(), records_.end(),
                        [&](const Record& record) { return record.decide.xid == xid; });
@@ -87,7 +86,7 @@ void apply(Decisions& decisions, const Command& command) {
   if (const auto* force = std::get_if<Force>(&command)) (void)decisions.force(*force);
 }
 
-// What leaders might have replicated, and what none should have.
+// Generates random commands, including some that a correct leader would not propose.
 class Source {
  public:
   explicit Source(std::uint64_t seed) : random_(seed) {}
@@ -138,7 +137,7 @@ std::unique_ptr<Decisions> through_snapshot(Decisions& from) {
   Decisions::Frozen frozen = from.freeze();
   auto to = std::make_unique<Decisions>();
   to->restore(std::move(frozen.head));
-  // In the other order than they stand in.
+  // Restore in reverse slot order.
   for (std::size_t slot = frozen.decisions.slots(); slot-- > 0;) {
     if (const Decision* decision = frozen.decisions.at(slot)) to->restore(Decision(*decision));
   }
@@ -150,7 +149,7 @@ std::unique_ptr<Decisions> through_snapshot(Decisions& from) {
 }
 
 void expect_same(const Decisions& decisions, const Model& model, const Xid& xid) {
-  // Bits are kept by session and number: they mean nothing to xids that are not ours.
+  // Bits are keyed by session and sequence number, so they are meaningless for foreign xids.
   if (!decisions.is_ours(xid)) {
     ASSERT_EQ(decisions.find(xid), nullptr);
     return;
@@ -164,11 +163,11 @@ void expect_same(const Decisions& decisions, const Model& model, const Xid& xid)
   } else if (xid.deadline_ms() >= model.horizon_ms()) {
     ASSERT_EQ(decisions.has_bit(xid), model.committed(xid)) << to_string(xid);
   } else if (decisions.has_bit(xid)) {
-    ASSERT_TRUE(model.committed(xid)) << "a bit may stay longer, but never comes from nothing";
+    ASSERT_TRUE(model.committed(xid)) << "a bit may outlive the horizon, but requires a commit";
   }
 }
 
-TEST(TheDecisionsAgainstAModel, KnowWhatItKnows) {
+TEST(TheDecisionsAgainstAModel, MatchesDecisions) {
   std::size_t on_record = 0;
   std::size_t as_bits = 0;
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
@@ -190,11 +189,11 @@ TEST(TheDecisionsAgainstAModel, KnowWhatItKnows) {
     }
     decisions->check_invariants();
   }
-  EXPECT_GT(on_record, 1'000u) << "the commands no longer reach this";
+  EXPECT_GT(on_record, 1'000u) << "the generator no longer covers this case";
   EXPECT_GT(as_bits, 1'000u);
 }
 
-TEST(ReplicasOfTheDecisions, ThatAppliedTheSameCommandsHaveTheSameDigest) {
+TEST(ReplicasOfTheDecisions, HaveEqualDigests) {
   Source source(77);
   const auto one = founded();
   const auto other = founded();
@@ -210,7 +209,7 @@ TEST(ReplicasOfTheDecisions, ThatAppliedTheSameCommandsHaveTheSameDigest) {
   EXPECT_GT(changes, 1'000) << "a digest that never changes would be equal too";
 }
 
-TEST(ReplicasOfTheDecisions, ThatLoadASnapshotGoOnAsThoseThatAppliedAllCommands) {
+TEST(ReplicasOfTheDecisions, ConvergeAfterSnapshot) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     Source source(seed);
     auto applied = founded();
@@ -228,7 +227,7 @@ TEST(ReplicasOfTheDecisions, ThatLoadASnapshotGoOnAsThoseThatAppliedAllCommands)
   }
 }
 
-TEST(ReplicasOfTheDecisions, DropTheSameOnesThoughTheyLoadedASnapshotInBetween) {
+TEST(ReplicasOfTheDecisions, DropSameDecisionsAfterSnapshot) {
   constexpr std::uint32_t many = 9'000;
   const auto applied = founded();
   for (std::uint32_t i = 0; i < many; ++i)
@@ -243,11 +242,11 @@ TEST(ReplicasOfTheDecisions, DropTheSameOnesThoughTheyLoadedASnapshotInBetween) 
     loaded->advance({.stamp_ms = now_ms, .horizon_ms = 0});
     ASSERT_EQ(applied->digest(), loaded->digest());
   }
-  EXPECT_GT(steps, 1u) << "all were dropped at once: this shows nothing";
+  EXPECT_GT(steps, 1u) << "the test needs more than one batch";
   EXPECT_EQ(applied->size(), 0u);
 }
 
-TEST(ASnapshotOfTheDecisions, IsOfTheMomentWhenItWasFrozen) {
+TEST(ASnapshotOfTheDecisions, IgnoresLaterChanges) {
   const auto decisions = founded();
   (void)decisions->decide(decide_of(xid_of(1), {prep("a")}), Term(term));
   const std::uint64_t digest = decisions->digest();

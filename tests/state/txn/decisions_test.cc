@@ -9,7 +9,7 @@ namespace {
 
 using namespace test;
 
-// The first second at which a decision may be dropped has begun for certain.
+// The start of the first second in which a decision may be dropped.
 constexpr std::uint64_t grace_past_ms = deadline_ms + 60'000 + 1'000;
 
 class TheDecisions : public ::testing::Test {
@@ -31,9 +31,7 @@ class TheDecisions : public ::testing::Test {
   Decisions decisions;
 };
 
-// --- what counts
-
-TEST_F(TheDecisions, HoldExactlyThePreparationsThatWereProposed) {
+TEST_F(TheDecisions, StoresProposedPreparations) {
   EXPECT_EQ(decide(xid_of()), Decisions::Taken::now);
   const Decision* decision = decisions.find(xid_of());
   ASSERT_NE(decision, nullptr);
@@ -46,14 +44,14 @@ TEST_F(TheDecisions, HoldExactlyThePreparationsThatWereProposed) {
   EXPECT_FALSE(decision->is_finished());
 }
 
-TEST_F(TheDecisions, OfAnotherTermThanTheirEntryAreIgnored) {
+TEST_F(TheDecisions, IgnoresDecisionFromOtherTerm) {
   EXPECT_EQ(decide(xid_of(), Term(term + 1)), Decisions::Taken::ignored) << "left over by a deposed leader";
   EXPECT_EQ(decide(xid_of(), Term(term - 1)), Decisions::Taken::ignored);
   EXPECT_EQ(decisions.find(xid_of()), nullptr);
-  EXPECT_EQ(decide(xid_of()), Decisions::Taken::now) << "and keep nobody from the true one";
+  EXPECT_EQ(decide(xid_of()), Decisions::Taken::now) << "an ignored decision does not block the valid one";
 }
 
-TEST_F(TheDecisions, OfAnotherCellOrIncarnationAreIgnored) {
+TEST_F(TheDecisions, IgnoresOtherClusterOrIncarnation) {
   Xid other = xid_of();
   other.cell = cell + 1;
   EXPECT_EQ(decide(other), Decisions::Taken::ignored);
@@ -63,43 +61,43 @@ TEST_F(TheDecisions, OfAnotherCellOrIncarnationAreIgnored) {
   EXPECT_EQ(decisions.size(), 0u);
 }
 
-TEST_F(TheDecisions, OfAnAdoptedIncarnationCount) {
+TEST_F(TheDecisions, AcceptsAdoptedIncarnation) {
   decisions.found(cell, incarnation + 1);
   Xid restored = xid_of(2);
   restored.incarnation = incarnation + 1;
   EXPECT_EQ(decide(xid_of()), Decisions::Taken::now) << "as before the restore";
   EXPECT_EQ(decide(restored), Decisions::Taken::now);
-  EXPECT_EQ(decisions.incarnation(), incarnation + 1) << "of what begins now";
+  EXPECT_EQ(decisions.incarnation(), incarnation + 1) << "for new transactions";
 }
 
-TEST_F(TheDecisions, CannotBeFoundedAsAnotherCell) {
+TEST_F(TheDecisions, RejectsChangeOfClusterId) {
   make_checks_throw();
   EXPECT_THROW(decisions.found(cell + 1, incarnation), CheckFailed);
   EXPECT_THROW(decisions.found(cell - 1, incarnation), CheckFailed);
 }
 
-TEST_F(TheDecisions, CannotBeFoundedWithoutACellOrAnIncarnation) {
+TEST_F(TheDecisions, RejectsZeroIdentity) {
   make_checks_throw();
   EXPECT_THROW(Decisions().found(0, 1), CheckFailed);
   EXPECT_THROW(Decisions().found(1, 0), CheckFailed);
   EXPECT_NO_THROW(Decisions().found(1, 1));
 }
 
-TEST_F(TheDecisions, NothingIsOursBeforeTheCellIsFounded) {
+TEST_F(TheDecisions, IgnoresDecisionBeforeBootstrap) {
   Decisions none;
   EXPECT_FALSE(none.is_ours(xid_of()));
   EXPECT_FALSE(none.is_ours(Xid()));
   EXPECT_EQ(none.decide(decide_of(xid_of(), {prep("a")}), Term(term)), Decisions::Taken::ignored);
 }
 
-TEST_F(TheDecisions, TheFirstOneForAnXidCounts) {
+TEST_F(TheDecisions, IgnoresDuplicateDecision) {
   (void)decide(xid_of());
   EXPECT_EQ(decisions.decide(decide_of(xid_of(), {prep("a", 2)}), Term(term)), Decisions::Taken::before);
   EXPECT_TRUE(decisions.find(xid_of())->names(prep("a")));
   EXPECT_FALSE(decisions.find(xid_of())->names(prep("a", 2)));
 }
 
-TEST_F(TheDecisions, ASecondOneDoesNotCountEvenWhenOnlyTheBitIsLeft) {
+TEST_F(TheDecisions, IgnoresDuplicateAfterCompaction) {
   (void)decide(xid_of());
   finish(xid_of());
   advance(grace_past_ms);
@@ -108,9 +106,7 @@ TEST_F(TheDecisions, ASecondOneDoesNotCountEvenWhenOnlyTheBitIsLeft) {
   EXPECT_EQ(decisions.find(xid_of()), nullptr);
 }
 
-// --- finishing and dropping
-
-TEST_F(TheDecisions, UnfinishedOnesAreNeverDropped) {
+TEST_F(TheDecisions, NeverDropsUnfinishedDecision) {
   (void)decide(xid_of());
   advance(grace_past_ms + 1'000 * hour_ms, ~std::uint64_t{0});
   ASSERT_NE(decisions.find(xid_of()), nullptr);
@@ -118,7 +114,7 @@ TEST_F(TheDecisions, UnfinishedOnesAreNeverDropped) {
   EXPECT_FALSE(decisions.has_droppable(~std::uint64_t{0} / 2));
 }
 
-TEST_F(TheDecisions, FinishedOnesStayUntilTheirDeadlineAndAGraceHavePassed) {
+TEST_F(TheDecisions, RetainsUntilDeadlinePlusGracePeriod) {
   (void)decide(xid_of());
   finish(xid_of());
   EXPECT_EQ(decisions.unfinished(), 0u);
@@ -130,7 +126,7 @@ TEST_F(TheDecisions, FinishedOnesStayUntilTheirDeadlineAndAGraceHavePassed) {
   EXPECT_EQ(decisions.find(xid_of()), nullptr);
 }
 
-TEST_F(TheDecisions, ADroppedOneHasLeftItsBitAndOnlyThen) {
+TEST_F(TheDecisions, SetsBitOnlyOnDrop) {
   (void)decide(xid_of());
   finish(xid_of());
   EXPECT_FALSE(decisions.has_bit(xid_of()));
@@ -139,7 +135,7 @@ TEST_F(TheDecisions, ADroppedOneHasLeftItsBitAndOnlyThen) {
   EXPECT_FALSE(decisions.has_bit(xid_of(2)));
 }
 
-TEST_F(TheDecisions, ATimeThatAnyCommandToldCountsForDropping) {
+TEST_F(TheDecisions, AnyCommandAdvancesTime) {
   (void)decide(xid_of());
   finish(xid_of());
   decisions.finish({.stamp_ms = grace_past_ms, .xids = {}});
@@ -148,7 +144,7 @@ TEST_F(TheDecisions, ATimeThatAnyCommandToldCountsForDropping) {
   EXPECT_EQ(decisions.find(xid_of()), nullptr) << "time does not go back";
 }
 
-TEST_F(TheDecisions, FinishingTwiceOrWhatIsNotThereDoesNothing) {
+TEST_F(TheDecisions, IgnoresDuplicateOrUnknownFinish) {
   (void)decide(xid_of(1));
   (void)decide(xid_of(2));
   finish(xid_of(1));
@@ -159,7 +155,7 @@ TEST_F(TheDecisions, FinishingTwiceOrWhatIsNotThereDoesNothing) {
   EXPECT_EQ(decisions.unfinished(), 1u);
 }
 
-TEST_F(TheDecisions, OneAdvanceDropsABoundedNumberTheFirstToFinishFirst) {
+TEST_F(TheDecisions, DropsBoundedBatchInFinishOrder) {
   constexpr std::uint32_t many = 10'000;
   for (std::uint32_t i = 0; i < many; ++i) (void)decide(xid_of(i));
   for (std::uint32_t i = many; i-- > 0;) finish(xid_of(i));
@@ -175,10 +171,8 @@ TEST_F(TheDecisions, OneAdvanceDropsABoundedNumberTheFirstToFinishFirst) {
   EXPECT_TRUE(decisions.has_bit(xid_of(0)));
 }
 
-// --- names of resources
-
-// As pods would have them that are named after themselves.
-TEST_F(TheDecisions, GiveANameBackWithTheLastDecisionThatMentionsIt) {
+// Models pods that use their own name as the resource name.
+TEST_F(TheDecisions, ReleasesResourceNameWithLastDecision) {
   for (std::uint32_t i = 0; i < 300; ++i) {
     Xid xid = xid_of(i);
     xid.begin_ms += i * 60'000;
@@ -198,16 +192,14 @@ TEST_F(TheDecisions, GiveANameBackWithTheLastDecisionThatMentionsIt) {
   EXPECT_TRUE(decisions.resources().knows("pod-299"));
 }
 
-// --- the horizon
-
-TEST_F(TheDecisions, TheHorizonStaysAnHourBehindTheTime) {
+TEST_F(TheDecisions, HorizonStaysOneHourBehind) {
   advance(begin_ms, begin_ms);
   EXPECT_EQ(decisions.horizon_ms(), begin_ms - hour_ms);
   advance(begin_ms + 5, begin_ms - 2 * hour_ms);
-  EXPECT_EQ(decisions.horizon_ms(), begin_ms - hour_ms) << "and only rises";
+  EXPECT_EQ(decisions.horizon_ms(), begin_ms - hour_ms) << "the horizon never decreases";
 }
 
-TEST_F(TheDecisions, ABitGoesWhenTheHorizonIsBeyondItsDeadlineAndNotBefore) {
+TEST_F(TheDecisions, DropsBitOnlyAfterHorizonPassesDeadline) {
   (void)decide(xid_of());
   finish(xid_of());
   advance(deadline_ms + hour_ms, deadline_ms);
@@ -217,7 +209,7 @@ TEST_F(TheDecisions, ABitGoesWhenTheHorizonIsBeyondItsDeadlineAndNotBefore) {
   EXPECT_GT(decisions.horizon_ms(), xid_of().deadline_ms());
 }
 
-TEST_F(TheDecisions, TheHorizonIsWantedHigherOnlyWhenTheBitsOutgrowTheirBudget) {
+TEST_F(TheDecisions, ProposesHorizonOnlyOverBudget) {
   for (std::uint32_t i = 0; i < 10; ++i) {
     Xid xid = xid_of(i * CommittedBits::chunk_bits);
     xid.begin_ms += i * 60'000;
@@ -233,16 +225,16 @@ TEST_F(TheDecisions, TheHorizonIsWantedHigherOnlyWhenTheBitsOutgrowTheirBudget) 
   EXPECT_EQ(decisions.bit_bytes(), before / 2);
 }
 
-TEST_F(TheDecisions, TheHorizonIsWantedHigherOnlyByAMinuteOrMore) {
+TEST_F(TheDecisions, ProposesHorizonInStepsOfOneMinute) {
   (void)decide(xid_of());
   finish(xid_of());
   const std::uint64_t next_minute_ms = (deadline_ms / 60'000 + 1) * 60'000;
   advance(deadline_ms + hour_ms + 60'000, next_minute_ms - 59'999);
   ASSERT_GT(decisions.bit_bytes(), 0u);
-  EXPECT_FALSE(decisions.wanted_horizon(0)) << "raising it takes time further, which would raise it again";
+  EXPECT_FALSE(decisions.wanted_horizon(0)) << "each increase advances the time, which would cause another";
 }
 
-TEST_F(TheDecisions, NoHorizonIsWantedThatWouldComeNearerThanAnHour) {
+TEST_F(TheDecisions, NeverProposesHorizonWithinOneHour) {
   (void)decide(xid_of());
   finish(xid_of());
   advance(grace_past_ms);
@@ -251,52 +243,48 @@ TEST_F(TheDecisions, NoHorizonIsWantedThatWouldComeNearerThanAnHour) {
   EXPECT_LE(wanted.value_or(0), decisions.time_ms() - hour_ms);
 }
 
-// --- the time, set back after a clock was years ahead
-
 constexpr std::uint64_t ten_years_ms = 87'600 * hour_ms;
 
-// Of the same sequence, in the term with the wrong clock.
+// Returns an xid from a term whose clock was ten years ahead.
 Xid from_the_future() {
   Xid xid = xid_of();
   xid.begin_ms += ten_years_ms;
   return xid;
 }
 
-TEST_F(TheDecisions, OfEarlierTermsArePastOnceTheTimeIsSetBack) {
+TEST_F(TheDecisions, ResetTimeExpiresEarlierTerms) {
   (void)decide(from_the_future());
   decisions.finish({.stamp_ms = from_the_future().begin_ms, .xids = {from_the_future()}});
   decisions.set_time({.stamp_ms = begin_ms}, Term(term + 1));
   EXPECT_EQ(decisions.time_ms(), begin_ms);
   advance(begin_ms + 59'000);
   EXPECT_NE(decisions.find(from_the_future()), nullptr)
-      << "for the usual grace, participants may ask about it";
+      << "participants may query it during the grace period";
   advance(begin_ms + 62'000);
   EXPECT_TRUE(decisions.has_bit(from_the_future()));
   advance(begin_ms + 3 * hour_ms, begin_ms + hour_ms);
-  EXPECT_FALSE(decisions.has_bit(from_the_future())) << "its bit goes like any other";
+  EXPECT_FALSE(decisions.has_bit(from_the_future())) << "its bit is dropped as usual";
   EXPECT_TRUE(decisions.is_beyond_horizon(from_the_future()));
 }
 
-TEST_F(TheDecisions, TheHorizonOfThatTimeConcernsNobodyWhoBeginsLater) {
+TEST_F(TheDecisions, OldHorizonAppliesOnlyToEarlierTerms) {
   advance(from_the_future().begin_ms, from_the_future().begin_ms);
   EXPECT_TRUE(decisions.is_beyond_horizon(xid_of(1, term)));
   decisions.set_time({.stamp_ms = begin_ms}, Term(term + 1));
   EXPECT_FALSE(decisions.is_beyond_horizon(xid_of(1, term + 1)));
   EXPECT_TRUE(decisions.is_beyond_horizon(xid_of(1, term))) << "its bit may have been dropped then";
   decisions.set_time({.stamp_ms = begin_ms - hour_ms}, Term(term + 2));
-  EXPECT_TRUE(decisions.is_beyond_horizon(xid_of(1, term))) << "also after it is set back once more";
+  EXPECT_TRUE(decisions.is_beyond_horizon(xid_of(1, term))) << "also after a second reset";
 }
 
-TEST_F(TheDecisions, TheTimeIsNotSetAhead) {
+TEST_F(TheDecisions, ResetToLaterTimeOnlyAdvances) {
   advance(begin_ms);
   decisions.set_time({.stamp_ms = begin_ms + 5}, Term(term + 1));
   EXPECT_EQ(decisions.time_ms(), begin_ms + 5);
   EXPECT_TRUE(decisions.freeze().head.resets.empty());
 }
 
-// --- what operators do
-
-TEST_F(TheDecisions, AForcedBranchIsShownWithWhoWhenAndWhyAndChangesNoDecision) {
+TEST_F(TheDecisions, RecordsForcedBranchWithoutChangingDecision) {
   (void)decide(xid_of());
   EXPECT_TRUE(force(xid_of(), "a", false));
   const std::vector<Forced>* forced = decisions.forced(xid_of());
@@ -307,7 +295,7 @@ TEST_F(TheDecisions, AForcedBranchIsShownWithWhoWhenAndWhyAndChangesNoDecision) 
   EXPECT_FALSE(decisions.find(xid_of())->is_finished());
 }
 
-TEST_F(TheDecisions, TheFirstWordOnABranchCounts) {
+TEST_F(TheDecisions, KeepsFirstForce) {
   (void)decide(xid_of());
   (void)force(xid_of(), "a", false);
   EXPECT_TRUE(force(xid_of(), "a", true));
@@ -315,7 +303,7 @@ TEST_F(TheDecisions, TheFirstWordOnABranchCounts) {
   EXPECT_FALSE(decisions.forced(xid_of())->front().committed);
 }
 
-TEST_F(TheDecisions, WhatAnOperatorDidGoesWithTheDecision) {
+TEST_F(TheDecisions, DropsForcedBranchesWithDecision) {
   (void)decide(xid_of());
   (void)force(xid_of(), "a");
   finish(xid_of());
@@ -323,7 +311,7 @@ TEST_F(TheDecisions, WhatAnOperatorDidGoesWithTheDecision) {
   EXPECT_EQ(decisions.forced(xid_of()), nullptr);
 }
 
-TEST_F(TheDecisions, OnlyABranchOnRecordCanBeForced) {
+TEST_F(TheDecisions, ForceRequiresExistingBranch) {
   EXPECT_FALSE(force(xid_of(), "a"));
   (void)decide(xid_of());
   EXPECT_FALSE(force(xid_of(), "z"));

@@ -7,27 +7,27 @@ namespace {
 
 constexpr std::uint64_t wall_ms = 1'700'000'000'000;
 
-TEST(TheTermClock, StartsAtTheWallClock) {
+TEST(TheTermClock, StartsAtWallClock) {
   const TermClock clock({.monotonic_ms = 500, .wall_ms = wall_ms}, wall_ms - 40);
   EXPECT_EQ(clock.now_ms(500), wall_ms);
 }
 
-TEST(TheTermClock, StartsNoLowerThanTheLastStampInTheLog) {
+TEST(TheTermClock, StartsNoLowerThanLastTimestamp) {
   const TermClock clock({.monotonic_ms = 500, .wall_ms = wall_ms}, wall_ms + 9'000);
   EXPECT_EQ(clock.now_ms(500), wall_ms + 9'000);
 }
 
-TEST(TheTermClock, RunsWithTheMonotonicClockWhateverTheWallClockDoes) {
+TEST(TheTermClock, FollowsMonotonicClock) {
   const TermClock clock({.monotonic_ms = 500, .wall_ms = wall_ms}, 0);
   EXPECT_EQ(clock.now_ms(1'500), wall_ms + 1'000);
 }
 
 TEST(TheTermClock, NeverGoesBack) {
   const TermClock clock({.monotonic_ms = 500, .wall_ms = wall_ms}, 0);
-  EXPECT_EQ(clock.now_ms(0), wall_ms) << "even where the monotonic clock were to";
+  EXPECT_EQ(clock.now_ms(0), wall_ms) << "even if the monotonic clock does";
 }
 
-TEST(TheTermClock, IsOffWhenItIsMoreThanFiveSecondsFromTheWallClockEitherWay) {
+TEST(TheTermClock, DetectsDriftOverFiveSeconds) {
   const TermClock clock({.monotonic_ms = 0, .wall_ms = wall_ms}, 0);
   const auto is_off_by = [&](std::int64_t ms) {
     return clock.is_off(
@@ -40,8 +40,8 @@ TEST(TheTermClock, IsOffWhenItIsMoreThanFiveSecondsFromTheWallClockEitherWay) {
   EXPECT_TRUE(is_off_by(-5'001));
 }
 
-// The next leader would have to begin there too: leadership would never come to rest.
-TEST(TheTermClock, IsNotOffForHavingHadToBeginAheadOfTheWallClock) {
+// The next leader would start with the same offset, so leadership would never stabilize.
+TEST(TheTermClock, InitialOffsetIsNotDrift) {
   const TermClock clock({.monotonic_ms = 0, .wall_ms = wall_ms}, wall_ms + 60'000);
   EXPECT_FALSE(clock.is_off({.monotonic_ms = 100'000, .wall_ms = wall_ms + 100'000}));
   EXPECT_TRUE(clock.is_off({.monotonic_ms = 100'000, .wall_ms = wall_ms + 105'001}));

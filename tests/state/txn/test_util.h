@@ -1,4 +1,4 @@
-// Transactions as these tests speak of them, and one leader that tests can talk to.
+// Test data and a single-leader fixture for the transaction tests.
 #pragma once
 
 #include <ostream>
@@ -28,7 +28,7 @@ inline constexpr std::uint32_t term = 5;
 inline constexpr std::uint64_t begin_ms = 1'700'000'000'000;
 inline constexpr std::uint32_t timeout_s = 30;
 inline constexpr std::uint64_t deadline_ms = begin_ms + timeout_s * 1000;
-// Marks are dropped with the step that follows their deadline; by then it has surely passed.
+// A time by which the deadline's bucket has certainly been processed.
 inline constexpr std::uint64_t well_past_ms = deadline_ms + 1'000;
 
 inline Xid xid_of(std::uint32_t sequence = 1, std::uint32_t of_term = term) {
@@ -53,7 +53,7 @@ inline Decide decide_of(const Xid& xid, const std::vector<Preparation>& preparat
   return decide;
 }
 
-// The leader of `term`, with the replicated state that it has applied.
+// The leader of `term`, with its replicated state.
 struct Leader {
   explicit Leader(const OpenOptions& options = {}) : table(options, Term(term), decisions) {
     decisions.found(cell, incarnation);
@@ -89,20 +89,20 @@ struct Leader {
     table.tick(now_ms);
   }
 
-  // The table's state of it; "unseen" if it is not there.
+  // Returns the state of `xid` in the table, or "unseen".
   std::string state() const {
     const Transaction* transaction = table.find(xid);
     return transaction == nullptr ? "unseen" : std::string(name(transaction->state));
   }
   OpenTransactions::Output output() { return table.take_output(); }
-  // Replicates and applies what was proposed.
+  // Applies the proposed decisions.
   void apply_proposals() {
     for (const Decide& decide : table.take_output().propose) {
-      VOW_CHECK(decisions.decide(decide, Term(term)) == Decisions::Taken::now, "it was decided before");
+      VOW_CHECK(decisions.decide(decide, Term(term)) == Decisions::Taken::now, "duplicate decision");
       table.decided(decide.xid);
     }
   }
-  // The usual way to a decision.
+  // Votes for the preparations, commits and applies the decision.
   void decide(const std::vector<Preparation>& preparations) {
     for (const Preparation& one : preparations) (void)vote(one);
     (void)commit(preparations);
