@@ -1,8 +1,8 @@
-# Sanitizers would add nothing but time.
+# The examples are not built with sanitizers, which would only slow the build down.
 if(VOW_SANITIZED)
   return()
 endif()
 
-# Users copy them: they compile without a warning.
+# Users copy the examples, so they must compile without warnings.
 add_compile_options(-Wall -Wextra $<$<BOOL:${VOW_BUILD_TESTS}>:-Werror>)
 add_subdirectory(order-payment)

@@ -1,5 +1,4 @@
-// How each service uses the SDK: as its environment says, and with what the SDK has to tell on standard
-// error, a line each.
+// SDK options shared by all services: configured from the environment, logging to standard error.
 #pragma once
 
 #include <cstdio>

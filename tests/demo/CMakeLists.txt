@@ -1,4 +1,5 @@
-# What `./dev demo` runs, and the test `readme` with it. It plays with the example. Sanitizers would add nothing but time.
+# The program behind `./dev demo`, also run by the `readme` test. It needs the example, which is not built
+# with sanitizers.
 if(NOT VOW_BUILD_EXAMPLES OR VOW_SANITIZED)
   return()
 endif()

@@ -36,7 +36,7 @@ std::string Cluster::joined(std::size_t from) const {
 std::optional<std::size_t> Cluster::leader_now() const {
   for (std::size_t i = 0; i < size; ++i) {
     const auto said = http::get(http_port(i), "/v1/cluster");
-    if (said.status == 200 && said.json().optValue("leading", false)) return i;
+    if (said.status == 200 && said.json().optValue("is_leader", false)) return i;
   }
   return std::nullopt;
 }
@@ -47,7 +47,7 @@ std::size_t Cluster::leader() const {
     if (const auto found = leader_now()) return *found;
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
-  throw std::runtime_error("the coordinators have no leader after a minute");
+  throw std::runtime_error("timed out after 60 s waiting for a leader");
 }
 
 std::size_t Cluster::unfinished() const {

@@ -1,4 +1,4 @@
-// Three coordinators on this machine.
+// A cluster of three coordinator processes on loopback.
 #pragma once
 
 #include <array>
@@ -16,19 +16,19 @@ class Cluster {
  public:
   static constexpr std::size_t size = 3;
 
-  // Returns once they have a leader.
+  // Starts the nodes and waits for a leader.
   explicit Cluster(const std::string& folder);
 
   void start(std::size_t nth) { nodes_[nth]->start(); }
   void kill(std::size_t nth) { nodes_[nth]->kill(); }
   [[nodiscard]] bool is_running(std::size_t nth) { return nodes_[nth]->is_running(); }
-  // Who leads and answers; waits at most ten seconds for it.
+  // Returns the index of the leader, waiting up to a minute for one.
   [[nodiscard]] std::size_t leader() const;
   [[nodiscard]] std::optional<std::size_t> leader_now() const;
-  // Transactions that are decided and not finished everywhere, and those not decided.
+  // Returns the number of transactions that are undecided or still in phase two.
   [[nodiscard]] std::size_t unfinished() const;
 
-  // For clients, and for looking by HTTP.
+  // Return the comma-separated client addresses and HTTP addresses.
   [[nodiscard]] std::string addresses() const { return joined(0); }
   [[nodiscard]] std::string http_addresses() const { return joined(2 * size); }
   [[nodiscard]] std::uint16_t http_port(std::size_t nth) const { return ports_[2 * size + nth]; }
@@ -39,7 +39,7 @@ class Cluster {
  private:
   [[nodiscard]] std::string joined(std::size_t from) const;
 
-  const std::vector<std::uint16_t> ports_;  // of all for clients, then for peers, then for HTTP
+  const std::vector<std::uint16_t> ports_;  // all client ports, then peer ports, then HTTP ports
   std::array<std::unique_ptr<Process>, size> nodes_;
 };
 

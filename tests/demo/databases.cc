@@ -77,13 +77,13 @@ class Made final : public Databases {
     const bool is_mixed = kind == "mixed";
     if (kind != "mysql") mysqld_.clear();
     if (kind == "mysql" && mysqld_.empty())
-      throw std::invalid_argument("VOW_MYSQLD does not name the program of MySQL's server");
+      throw std::invalid_argument("set VOW_MYSQLD to the path of the MySQL server binary");
     const auto one = [&](const std::string& of, const std::string& name) {
       if (of == "postgres") return on_postgres();
       if (of == "mysql" || of == "mariadb") return on_mysql();
       if (of == "sqlite") return fmt::format("sqlite:{}/{}.db", folder, name);
-      throw std::invalid_argument("there is no database '" + of +
-                                  "': sqlite, postgres, mariadb, mysql or mixed");
+      throw std::invalid_argument("unknown database '" + of +
+                                  "': expected sqlite, postgres, mariadb, mysql or mixed");
     };
     urls_ = {one(is_mixed ? "mariadb" : kind, "inventory"), one(is_mixed ? "postgres" : kind, "payments"),
              one(is_mixed ? "sqlite" : kind, "orders")};
@@ -106,7 +106,7 @@ class Made final : public Databases {
     return fmt::format("mysql://root@127.0.0.1:{}/{}", mysql_->port(), mysql_->new_database());
   }
 
-  std::string mysqld_ = testing::MysqlServer::mysqld_of_environment();  // empty: MariaDB
+  std::string mysqld_ = testing::MysqlServer::mysqld_of_environment();  // empty for MariaDB
   std::optional<testing::PostgresServer> postgres_;
   std::optional<testing::MysqlServer> mysql_;
 };
@@ -115,16 +115,16 @@ class Made final : public Databases {
 
 Totals Databases::totals() const {
   Totals all;
-  all.pieces = number_of(inventory(), "SELECT COALESCE(SUM(pieces), 0) FROM item");
-  all.coins = number_of(payments(), "SELECT COALESCE(SUM(coins + reserved), 0) FROM account");
-  all.pieces_bought = number_of(orders(), "SELECT COALESCE(SUM(pieces), 0) FROM purchase");
-  all.coins_spent = number_of(orders(), "SELECT COALESCE(SUM(coins), 0) FROM purchase");
+  all.pieces = number_of(inventory(), "SELECT COALESCE(SUM(quantity), 0) FROM item");
+  all.coins = number_of(payments(), "SELECT COALESCE(SUM(balance + reserved), 0) FROM account");
+  all.pieces_bought = number_of(orders(), "SELECT COALESCE(SUM(quantity), 0) FROM purchase");
+  all.coins_spent = number_of(orders(), "SELECT COALESCE(SUM(amount), 0) FROM purchase");
   for (const auto& row : ask(orders(), "SELECT id FROM purchase")) all.orders.insert(row.at(0));
   return all;
 }
 
 std::int64_t Databases::coins_settled() const {
-  return number_of(orders(), "SELECT COALESCE(SUM(coins), 0) FROM settlement");
+  return number_of(orders(), "SELECT COALESCE(SUM(amount), 0) FROM settlement");
 }
 
 std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& folder) {

@@ -1,5 +1,4 @@
-// Where the shop's three services keep what they know, and what is in there, read as anybody would: by plain
-// SQL, behind the services' backs.
+// Creates the shop's three databases and reads them with plain SQL, bypassing the services.
 #pragma once
 
 #include <cstdint>
@@ -11,18 +10,18 @@
 namespace vow::demo {
 
 struct Totals {
-  std::int64_t pieces = 0;         // in stock
-  std::int64_t coins = 0;          // of the customers
-  std::int64_t pieces_bought = 0;  // as the orders have it
+  std::int64_t pieces = 0;         // units in the inventory
+  std::int64_t coins = 0;          // sum of all accounts, in cents
+  std::int64_t pieces_bought = 0;  // units in all orders
   std::int64_t coins_spent = 0;
-  std::set<std::string> orders;  // that are booked
+  std::set<std::string> orders;  // order ids
 };
 
 class Databases {
  public:
   virtual ~Databases() = default;
 
-  // As services and `vow audit` take it: sqlite:..., postgresql://... or mysql://...
+  // Return URLs as the services and `vow audit` accept them.
   [[nodiscard]] const std::string& inventory() const { return urls_.at(0); }
   [[nodiscard]] const std::string& payments() const { return urls_.at(1); }
   [[nodiscard]] const std::string& orders() const { return urls_.at(2); }
@@ -35,10 +34,11 @@ class Databases {
   std::vector<std::string> urls_;
 };
 
-// "sqlite", "postgres", "mariadb", "mysql" or "mixed", which is one of each of the first three. Servers are started, and stopped with this.
+// Creates databases of `kind`: "sqlite", "postgres", "mariadb", "mysql", or "mixed" for one each of the first
+// three. The returned object owns any servers that it starts.
 [[nodiscard]] std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& folder);
 
-// What a person types to see the same.
+// Returns the shell command that runs `sql` with the database's own client.
 [[nodiscard]] std::string shell_command(const std::string& url, const std::string& sql);
 
 }  // namespace vow::demo

@@ -16,7 +16,7 @@ using Poco::Net::StreamSocket;
 constexpr int mode_of_poll = Poco::Net::Socket::SELECT_READ;
 const Poco::Timespan look_every(0, 100'000);
 
-// False: the other side has ended.
+// Forwards one chunk. Returns false if `from` was closed.
 bool pass_on(StreamSocket& from, StreamSocket& to) {
   std::array<char, 16 * 1024> bytes{};
   const int size = from.receiveBytes(bytes.data(), static_cast<int>(bytes.size()));
@@ -83,7 +83,7 @@ void HeldAnswers::accept() {
   }
 }
 
-// One request and its answer at a time, as HTTP has them.
+// Relays one connection. Requests and responses are assumed to alternate, as in HTTP/1.1.
 void HeldAnswers::serve(StreamSocket from) {
   try {
     StreamSocket to(SocketAddress("127.0.0.1", to_));
@@ -96,7 +96,7 @@ void HeldAnswers::serve(StreamSocket from) {
       const std::lock_guard lock(mutex_);
       if (stopping_) return;
     }
-  } catch (const Poco::Exception&) {  // one side is gone, so the other is told by its end
+  } catch (const Poco::Exception&) {  // one side disconnected; returning closes the other
   }
 }
 

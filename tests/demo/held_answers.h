@@ -1,5 +1,5 @@
-// Stands between the orders and another service, and holds answers back when it is told to: so something can
-// happen just then, when the service has done its part and the orders do not know it yet.
+// A TCP proxy that can hold back responses. It lets the demo inject a failure at an exact moment: after a
+// service has done its work, and before its caller finds out.
 #pragma once
 
 #include <condition_variable>
@@ -14,7 +14,7 @@ namespace vow::demo {
 
 class HeldAnswers {
  public:
-  // Passes on what comes to a port of its own to `to`, a port on this machine.
+  // Listens on an ephemeral port and forwards connections to `target_port` on loopback.
   explicit HeldAnswers(std::uint16_t to);
   ~HeldAnswers();
   HeldAnswers(const HeldAnswers&) = delete;
@@ -22,10 +22,10 @@ class HeldAnswers {
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
 
-  // From now on.
+  // Holds back all responses until release() is called.
   void hold();
   void release();
-  // Returns once an answer is held; false if none was within ten seconds.
+  // Waits until a response is being held. Returns false after ten seconds.
   [[nodiscard]] bool wait_for_one();
 
  private:
@@ -36,12 +36,12 @@ class HeldAnswers {
   const std::uint16_t to_;
   Poco::Net::ServerSocket listening_;
   const std::uint16_t port_;
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   bool holding_ = false;
   bool stopping_ = false;
   int held_ = 0;
-  int served_ = 0;  // connections, each on a thread of its own
+  int served_ = 0;  // one thread per connection
   std::thread accepting_;
 };
 

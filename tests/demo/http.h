@@ -1,4 +1,4 @@
-// Requests as a customer, or a person who looks, sends them.
+// A minimal blocking HTTP client for loopback.
 #pragma once
 
 #include <cstdint>
@@ -9,10 +9,10 @@
 namespace vow::demo::http {
 
 struct Answer {
-  int status = 0;  // 0: there was none
+  int status = 0;  // 0 if no response arrived
   std::string body;
 
-  // Empty if it is none.
+  // Returns an empty object if the body is not a JSON object.
   [[nodiscard]] Poco::JSON::Object json() const;
 };
 

@@ -1,4 +1,4 @@
-// The demo: tells the story with Vow; with --without-vow also without, side by side. See `./dev help demo`.
+// Entry point of the demo. See `./dev help demo`.
 #include <chrono>
 #include <csignal>
 #include <cstdio>
@@ -24,7 +24,7 @@ struct Options {
 };
 
 [[noreturn]] void refuse(const std::string& why) {
-  std::fprintf(stderr, "demo: %s; './dev help demo' shows what it takes\n", why.c_str());
+  std::fprintf(stderr, "demo: %s; see './dev help demo'\n", why.c_str());
   std::exit(2);
 }
 
@@ -34,7 +34,7 @@ Options parse(int count, char** arguments) {
   for (int i = 1; i < count; ++i) {
     const std::string word = arguments[i];
     const auto value = [&] {
-      return ++i < count ? std::string(arguments[i]) : (refuse(word + " needs a value"), "");
+      return ++i < count ? std::string(arguments[i]) : (refuse(word + " requires a value"), "");
     };
     if (word == "--without-vow") {
       options.compares = true;
@@ -50,19 +50,19 @@ Options parse(int count, char** arguments) {
       options.plan.seed = std::strtoull(value().c_str(), nullptr, 10);
     } else if (word == "--json") {
       options.json = value();
-    } else if (word == "--folder") {
+    } else if (word == "--dir") {
       options.plan.folder = value();
     } else {
-      refuse(fmt::format("it does not take '{}'", word));
+      refuse(fmt::format("unknown option '{}'", word));
     }
   }
-  if (options.compares && options.plan.database != "sqlite") refuse("--without-vow is on sqlite alone");
+  if (options.compares && options.plan.database != "sqlite") refuse("--without-vow requires --db sqlite");
   if (options.watches && (options.compares || options.keeps))
-    refuse("--watch goes with neither --keep nor --without-vow");
+    refuse("--watch cannot be combined with --keep or --without-vow");
   return options;
 }
 
-// An empty folder, in which the story is told.
+// Sets up the scenario in an empty directory.
 Story& begin(std::optional<Story>& story, const Plan& plan, Teller& teller) {
   std::filesystem::remove_all(plan.folder);
   std::filesystem::create_directories(plan.folder);
@@ -78,25 +78,25 @@ sigset_t endings() {
 }
 
 void print_side_by_side(const Outcome& without, const Outcome& with) {
-  std::puts("\nThe same deaths, side by side:\n");
+  std::puts("\nResults under the same failures:\n");
   fmt::print("   {:<48}{:>12}{:>12}\n", "", "without Vow", "with Vow");
   const auto row = [](const char* what, auto left, auto right) {
     fmt::print("   {:<48}{:>12}{:>12}\n", what, left, right);
   };
-  row("orders booked", without.committed, with.committed);
-  row("pieces missing", without.pieces_missing, with.pieces_missing);
-  row("coins missing", without.coins_missing, with.coins_missing);
-  row("orders promised to customers, and not there", without.promised_and_lost, with.promised_and_lost);
+  row("orders placed", without.committed, with.committed);
+  row("stock missing (units)", without.pieces_missing, with.pieces_missing);
+  row("money missing (cents)", without.coins_missing, with.coins_missing);
+  row("confirmed orders lost", without.promised_and_lost, with.promised_and_lost);
 }
 
 int run_demo(int count, char** arguments) {
   const Options options = parse(count, arguments);
   const sigset_t ends = endings();
-  if (options.keeps || options.watches) pthread_sigmask(SIG_BLOCK, &ends, nullptr);  // before threads begin
+  if (options.keeps || options.watches) pthread_sigmask(SIG_BLOCK, &ends, nullptr);  // before any thread starts
   const auto begun = std::chrono::steady_clock::now();
   Plan plan = options.plan;
   Teller teller(::isatty(1) != 0);
-  fmt::print("Vow's demo (seed {})\n", plan.seed);
+  fmt::print("Vow demo (seed {})\n", plan.seed);
   std::optional<Outcome> without;
   if (options.compares) {
     std::puts("\nWithout Vow: each service commits its own part.");
@@ -117,13 +117,13 @@ int run_demo(int count, char** arguments) {
   const auto seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
   const bool is_well = outcome.is_conserved() && outcome.audit_holds && outcome.leftovers == 0 &&
                        outcome.unknown == 0 && teller.broken().empty();
-  fmt::print("\n{} It took {:.0f} s.\n", is_well ? "All of it held." : "NOT all of it held.", seconds);
+  fmt::print("\n{} ({:.0f} s)\n", is_well ? "All checks passed" : "Some checks FAILED", seconds);
   std::string json = fmt::format(
       R"({{"orders":{},"committed":{},"rolled_back":{},"unknown":{},"conserved":{},"leftovers":{},"audit":{},"db":"{}","seed":{},"seconds":{:.1f})",
       outcome.orders, outcome.committed, outcome.rolled_back, outcome.unknown, outcome.is_conserved(),
       outcome.leftovers, outcome.audit_holds, plan.database, plan.seed, seconds);
   json += fmt::format(
-      R"(,"books":{{"pieces_at_first":{},"in_stock":{},"bought":{},"coins_at_first":{},"in_accounts":{},"spent":{}}})",
+      R"(,"totals":{{"initial_stock":{},"stock":{},"sold":{},"initial_balance":{},"balance":{},"revenue":{}}})",
       outcome.pieces_at_first, outcome.books.pieces, outcome.books.pieces_bought, outcome.coins_at_first,
       outcome.books.coins, outcome.books.coins_spent);
   if (options.keeps) {
@@ -133,7 +133,7 @@ int run_demo(int count, char** arguments) {
   }
   if (without)
     json += fmt::format(
-        R"(,"without_vow":{{"committed":{},"pieces_missing":{},"coins_missing":{},"promised_and_lost":{}}})",
+        R"(,"without_vow":{{"committed":{},"missing_stock":{},"missing_cents":{},"lost_orders":{}}})",
         without->committed, without->pieces_missing, without->coins_missing, without->promised_and_lost);
   json += "}";
   std::puts(json.c_str());

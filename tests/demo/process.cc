@@ -37,14 +37,14 @@ void Process::start() {
   kill();
   const pid_t owner = ::getpid();
   const pid_t made = ::fork();
-  if (made < 0) throw std::runtime_error("no process can be made");
+  if (made < 0) throw std::runtime_error("fork failed");
   if (made > 0) {
     is_ = made;
     return;
   }
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != owner) ::_exit(1);
-  ::setpgid(0, 0);  // Ctrl-C is for the demo, which then ends this one
+  ::setpgid(0, 0);  // Ctrl-C must reach only the demo, which then stops its children
   write_to(::open(command_.log.c_str(), O_CREAT | O_WRONLY | O_APPEND, 0644));
   for (const auto& [name, value] : command_.environment) ::setenv(name.c_str(), value.c_str(), 1);
   become(command_.words);
@@ -86,9 +86,9 @@ bool Process::is_running() {
 
 Said run(const std::vector<std::string>& words) {
   std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) throw std::runtime_error("no pipe can be made");
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) throw std::runtime_error("cannot create a pipe");
   const pid_t made = ::fork();
-  if (made < 0) throw std::runtime_error("no process can be made");
+  if (made < 0) throw std::runtime_error("fork failed");
   if (made == 0) {
     write_to(ends[1]);
     become(words);

@@ -1,5 +1,5 @@
-// Another process, with a log of its own. It ends with its owner, and, if this program is killed, with the
-// thread that started it: let that be one that lasts.
+// A child process with its own log file. It is killed when this object is destroyed or the thread that
+// started it exits (PR_SET_PDEATHSIG), so start it from a long-lived thread.
 #pragma once
 
 #include <map>
@@ -13,7 +13,7 @@ namespace vow::demo {
 class Process {
  public:
   struct Command {
-    std::vector<std::string> words;  // the first is the program's path
+    std::vector<std::string> words;  // args[0] is the path of the binary
     std::map<std::string, std::string> environment;
     std::string log;
   };
@@ -23,9 +23,9 @@ class Process {
   Process& operator=(const Process&) = delete;
 
   void start();
-  // At once, as a crash would.
+  // Sends SIGKILL and waits for the process to exit.
   void kill();
-  // As an operator would; returns once it has ended.
+  // Sends SIGTERM and waits for the process to exit.
   void stop();
   void signal(int number) const;
   [[nodiscard]] bool has_logged(const std::string& text) const;
@@ -36,14 +36,14 @@ class Process {
   void wait_for_end();
 
   const Command command_;
-  pid_t is_ = 0;  // 0: it does not run
+  pid_t is_ = 0;  // 0 if not running
 };
 
 struct Said {
   int exit = 0;
   std::string text;
 };
-// Runs it to its end; what it says on both outputs.
+// Runs a command to completion and captures its standard output and standard error.
 [[nodiscard]] Said run(const std::vector<std::string>& words);
 
 }  // namespace vow::demo

@@ -46,8 +46,8 @@ Shop::Shop(const std::string& folder, const Databases& databases, const How& how
     start(Service::couriers);
   }
   const auto put = http::send("PUT", ports_[0], "/items/tea",
-                              fmt::format(R"({{"pieces":{},"coins":{}}})", pieces, coins_of_a_piece));
-  if (put.status != 200) throw std::runtime_error("the inventory takes no tea: " + put.body);
+                              fmt::format(R"({{"quantity":{},"price_cents":{}}})", pieces, coins_of_a_piece));
+  if (put.status != 200) throw std::runtime_error("cannot stock the inventory: " + put.body);
 }
 
 void Shop::start(Service which) {
@@ -57,8 +57,8 @@ void Shop::start(Service which) {
   while (http::get(ports_[static_cast<std::size_t>(which)], "/health").status != 200) {
     const bool is_alive = one.is_running();
     if (!is_alive || std::chrono::steady_clock::now() > until)
-      throw std::runtime_error(fmt::format("{} {}; {} says why", names[static_cast<std::size_t>(which)],
-                                           is_alive ? "does not answer" : "has ended", one.log()));
+      throw std::runtime_error(fmt::format("{} {}; see {}", names[static_cast<std::size_t>(which)],
+                                           is_alive ? "is not responding" : "exited", one.log()));
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
 }
@@ -71,7 +71,7 @@ void Shop::stop() {
 http::Answer Shop::order_to(const std::string& id, const std::string& customer,
                             const std::string& address) const {
   return http::send("POST", ports_[2], "/orders",
-                    fmt::format(R"({{"id":"{}","customer":"{}","item":"tea","pieces":1,"deliver_to":"{}"}})",
+                    fmt::format(R"({{"id":"{}","customer":"{}","item":"tea","quantity":1,"deliver_to":"{}"}})",
                                 id, customer, address));
 }
 
@@ -89,18 +89,18 @@ std::string Shop::reserved_for(const std::string& id) const {
 
 void Shop::open_account(const std::string& owner, std::int64_t coins) const {
   const auto put =
-      http::send("PUT", ports_[1], "/accounts/" + owner, fmt::format(R"({{"coins":{}}})", coins));
-  if (put.status != 200) throw std::runtime_error("payments open no account: " + put.body);
+      http::send("PUT", ports_[1], "/accounts/" + owner, fmt::format(R"({{"balance":{}}})", coins));
+  if (put.status != 200) throw std::runtime_error("cannot create the account: " + put.body);
 }
 
 std::int64_t Shop::coins_of(const std::string& owner) const {
-  return http::get(ports_[1], "/accounts/" + owner).json().optValue<std::int64_t>("coins", -1);
+  return http::get(ports_[1], "/accounts/" + owner).json().optValue<std::int64_t>("balance", -1);
 }
 
 http::Answer Shop::order(const std::string& id, const std::string& customer, std::int64_t pieces) const {
   return http::send(
       "POST", ports_[2], "/orders",
-      fmt::format(R"({{"id":"{}","customer":"{}","item":"tea","pieces":{}}})", id, customer, pieces));
+      fmt::format(R"({{"id":"{}","customer":"{}","item":"tea","quantity":{}}})", id, customer, pieces));
 }
 
 }  // namespace vow::demo

@@ -1,4 +1,4 @@
-// The shop's three services as processes: examples/order-payment, or the same without Vow.
+// Runs the services of examples/order-payment as processes, with or without Vow.
 #pragma once
 
 #include <cstdint>
@@ -20,20 +20,20 @@ class Shop {
     std::string charges = "xa";
     int order_timeout_s = 3;
   };
-  // Returns once all of them answer, with so many pieces of tea at three coins each, and no accounts.
+  // Starts the services, waits until they are healthy, and stocks `quantity` units of tea at 3 cents each.
   Shop(const std::string& folder, const Databases& databases, const How& how, std::int64_t pieces);
 
   enum class Service : std::uint8_t { inventory, payments, orders, couriers };
   void kill(Service which) { process(which).kill(); }
   [[nodiscard]] bool is_running(Service which) { return process(which).is_running(); }
-  // Returns once it answers.
+  // Starts the service and waits until it is healthy.
   void start(Service which);
   void restart(Service which) {
     kill(which);
     start(which);
   }
   [[nodiscard]] const std::string& log(Service which) { return process(which).log(); }
-  // Asks them to end, and waits for it.
+  // Stops all services gracefully.
   void stop();
 
   void open_account(const std::string& owner, std::int64_t coins) const;
@@ -42,12 +42,13 @@ class Shop {
                                    std::int64_t pieces) const;
   [[nodiscard]] http::Answer order_to(const std::string& id, const std::string& customer,
                                       const std::string& address) const;
-  // Who delivers an order, as the orders know it, and as the couriers do; empty: nobody.
+  // Returns the courier that the orders service has recorded, or an empty string.
   [[nodiscard]] std::string courier_of(const std::string& id) const;
-  // What the customer was told of it.
+  // Returns the email that was sent for the order, or an empty string.
   [[nodiscard]] std::string mail_about(const std::string& id) const;
+  // Returns the courier that the couriers service has reserved, or an empty string.
   [[nodiscard]] std::string reserved_for(const std::string& id) const;
-  // The payments' answers to the orders.
+  // Returns the proxy between the orders and payments services.
   [[nodiscard]] HeldAnswers& payments_answers() { return held_; }
   [[nodiscard]] std::uint16_t orders_port() const { return ports_[2]; }
 

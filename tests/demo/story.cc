@@ -17,7 +17,7 @@ constexpr std::int64_t pieces_at_first = 1'000'000;
 
 bool is_booked(int status) { return status == 200 || status == 201; }
 
-// Databases of servers get Vow's table before; SQLite's first branch makes it.
+// Creates Vow's table on the database servers. In SQLite the first branch creates it.
 void prepare_databases(const Databases& databases) {
   std::vector<std::string> words{VOW_BINARY, "doctor", "--fix"};
   for (const std::string& url : databases.urls()) {
@@ -48,7 +48,7 @@ Story::Story(const Plan& plan, Teller& teller)
 Story::~Story() { shop_.reset(); }
 
 Outcome Story::tell() {
-  if (cluster_) teller_.say("the console shows it as it happens: " + cluster_->console(0));
+  if (cluster_) teller_.say("follow along in the console: " + cluster_->console(0));
   orders_are_placed();
   orders_that_cannot_be();
   a_service_dies_after_its_vow();
@@ -63,7 +63,7 @@ Outcome Story::tell() {
 }
 
 void Story::say_where_it_is() {
-  teller_.chapter("It is kept running; Ctrl-C ends it");
+  teller_.chapter("Leaving everything running; press Ctrl-C to stop");
   teller_.say(fmt::format("orders: curl http://127.0.0.1:{}/orders/ID", shop_->orders_port()));
   if (!cluster_) return;
   teller_.say("console: " + cluster_->console(0));
@@ -73,34 +73,32 @@ void Story::say_where_it_is() {
   teller_.say("logs: " + plan_.folder);
 }
 
-// --- chapters
-
 void Story::orders_are_placed() {
-  teller_.chapter("Orders are placed");
+  teller_.chapter("Place orders");
   teller_.say(
-      "Each takes a piece of tea from the inventory, three coins from the customer's account, and is");
-  teller_.say(fmt::format("booked: three services, three databases ({}).", plan_.database));
+      "Each order deducts one unit of tea from the inventory, charges the customer 3 cents and is");
+  teller_.say(fmt::format("recorded, across three services and three databases ({}).", plan_.database));
   run_traffic("early", 4s, [](const Traffic&) {});
   if (cluster_) teller_.more(vow_with("tx list"));
 }
 
 void Story::orders_that_cannot_be() {
-  teller_.chapter("Orders that cannot be: too few coins, too few pieces");
-  open_account("poor", 2);
-  const int without_coins = order_until_known("poor-1", "poor", 1);
-  teller_.expect(without_coins == 402 && shop_->coins_of("poor") == 2,
-                 "the order that nobody can pay is refused, and its piece is back in stock",
-                 fmt::format("it was answered with {}", without_coins));
-  open_account("greedy", 10);
-  const int without_pieces = order_until_known("greedy-1", "greedy", 2 * pieces_at_first);
-  teller_.expect(without_pieces == 409 && shop_->coins_of("greedy") == 10,
-                 "the order of more than there is is refused, and costs nothing",
-                 fmt::format("it was answered with {}", without_pieces));
+  teller_.chapter("Reject orders: insufficient funds, insufficient stock");
+  open_account("fred", 2);
+  const int without_coins = order_until_known("fred-1", "fred", 1);
+  teller_.expect(without_coins == 402 && shop_->coins_of("fred") == 2,
+                 "an order with insufficient funds is rejected, and the balance is unchanged",
+                 fmt::format("got HTTP status {}", without_coins));
+  open_account("gina", 10);
+  const int without_pieces = order_until_known("gina-1", "gina", 2 * pieces_at_first);
+  teller_.expect(without_pieces == 409 && shop_->coins_of("gina") == 10,
+                 "an order that exceeds the stock is rejected, and the customer is not charged",
+                 fmt::format("got HTTP status {}", without_pieces));
 }
 
 void Story::a_service_dies_after_its_vow() {
-  teller_.chapter(plan_.with_vow ? "Payments die after they have vowed, before they are told to commit"
-                                 : "Payments die after they have charged, before the orders hear of it");
+  teller_.chapter(plan_.with_vow ? "Kill the payments service after it votes, before it commits"
+                                 : "Kill the payments service after it charges, before its response arrives");
   open_account("ada", 10);
   shop_->payments_answers().hold();
   int status = 0;
@@ -109,20 +107,20 @@ void Story::a_service_dies_after_its_vow() {
     const bool has_vowed = shop_->payments_answers().wait_for_one();
     shop_->kill(Service::payments);
     shop_->payments_answers().release();
-    teller_.say("killed (SIGKILL), with their answer on its way");
-    teller_.expect(has_vowed, "they had done their part by then");
+    teller_.say("payments killed (SIGKILL) with its response in flight");
+    teller_.expect(has_vowed, "payments had processed the charge before it was killed");
     std::this_thread::sleep_for(some_time(100, 800));
     shop_->start(Service::payments);
   }
   if (cluster_) wait_until_finished();
   const std::int64_t coins = shop_->coins_of("ada");
-  teller_.expect(coins == (is_booked(status) ? 7 : 10), "ada has paid if, and only if, her order is booked",
-                 fmt::format("she has {} coins, and her order was answered with {}", coins, status));
+  teller_.expect(coins == (is_booked(status) ? 7 : 10), "ada is charged if and only if her order is placed",
+                 fmt::format("balance {}, HTTP status {}", coins, status));
   if (cluster_) teller_.more(vow_with("participants"));
 }
 
 void Story::the_leader_dies() {
-  teller_.chapter("The leading coordinator dies in the middle of traffic");
+  teller_.chapter("Kill the cluster leader under load");
   run_traffic("steady", 6s, [&](const Traffic&) {
     std::this_thread::sleep_for(some_time(500, 1500));
     const std::size_t leader = cluster_->leader();
@@ -130,7 +128,7 @@ void Story::the_leader_dies() {
     const auto begun = Clock::now();
     const std::size_t next = cluster_->leader();
     const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - begun);
-    teller_.say(fmt::format("node-{} killed (SIGKILL); node-{} leads {} ms later", leader + 1, next + 1,
+    teller_.say(fmt::format("node-{} killed (SIGKILL); node-{} took over after {} ms", leader + 1, next + 1,
                             took.count()));
     cluster_->start(leader);
   });
@@ -138,22 +136,22 @@ void Story::the_leader_dies() {
 }
 
 void Story::an_answer_comes_too_late() {
-  teller_.chapter("An answer comes too late: the transaction's time is up");
+  teller_.chapter("Delay a response until the transaction times out");
   open_account("bert", 10);
   shop_->payments_answers().hold();
-  const auto answer = shop_->order("bert-1", "bert", 1);  // gives up by itself
+  const auto answer = shop_->order("bert-1", "bert", 1);  // times out
   shop_->payments_answers().release();
-  teller_.expect(!is_booked(answer.status), "the order is not booked without that answer",
-                 fmt::format("it was answered with {}", answer.status));
+  teller_.expect(!is_booked(answer.status), "the order fails without the response from payments",
+                 fmt::format("got HTTP status {}", answer.status));
   const int status = order_until_known("bert-1", "bert", 1);
   if (cluster_) wait_until_finished();
   const std::int64_t coins = shop_->coins_of("bert");
-  teller_.expect(coins == (is_booked(status) ? 7 : 10), "bert sent it again, and has paid once",
-                 fmt::format("he has {} coins", coins));
+  teller_.expect(coins == (is_booked(status) ? 7 : 10), "bert retries and is charged exactly once",
+                 fmt::format("balance {}", coins));
 }
 
 void Story::the_orders_die_in_the_middle() {
-  teller_.chapter("The service that began it dies in the middle");
+  teller_.chapter("Kill the orders service in the middle of its transaction");
   open_account("cleo", 10);
   shop_->payments_answers().hold();
   int status = 0;
@@ -162,34 +160,34 @@ void Story::the_orders_die_in_the_middle() {
     const bool has_vowed = shop_->payments_answers().wait_for_one();
     shop_->kill(Service::orders);
     shop_->payments_answers().release();
-    teller_.say("killed (SIGKILL): nobody will go on with this order, or ask for its transaction's commit");
-    teller_.expect(has_vowed, "the payments had done their part by then");
+    teller_.say("orders killed (SIGKILL) before it could commit");
+    teller_.expect(has_vowed, "payments had already processed the charge");
     std::this_thread::sleep_for(some_time(100, 800));
     shop_->start(Service::orders);
   }
   if (cluster_) wait_until_finished();
   const std::int64_t coins = shop_->coins_of("cleo");
   teller_.expect(coins == (is_booked(status) ? 7 : 10),
-                 "what it had begun is undone; cleo sent her order again, and has paid once",
-                 fmt::format("she has {} coins, and her order was answered with {}", coins, status));
+                 "the abandoned order is rolled back; cleo retries and is charged exactly once",
+                 fmt::format("balance {}, HTTP status {}", coins, status));
 }
 
 void Story::orders_are_delivered() {
-  teller_.chapter("Orders are delivered: a saga, which begins with the order's transaction");
+  teller_.chapter("Deliver orders with a saga that starts when the order commits");
   open_account("dora", 10);
   const int status = order_until_known("dora-1", [&] { return shop_->order_to("dora-1", "dora", "Oslo"); });
   shop_->kill(Service::couriers);
-  teller_.say("the couriers, a service without Vow's SDK, killed (SIGKILL) just when they are asked for one");
+  teller_.say("couriers, a plain HTTP service without the SDK, killed (SIGKILL) as the saga starts");
   std::this_thread::sleep_for(some_time(100, 800));
   shop_->start(Service::couriers);
   teller_.expect(is_booked(status) &&
                      comes_true([&] { return shop_->mail_about("dora-1") == "dora: Kari is on the way"; }) &&
                      shop_->courier_of("dora-1") == "Kari",
-                 "dora's order is delivered by Kari all the same, and a mail has told her so");
+                 "the saga still completes: a courier is assigned and dora receives an email");
 
   const int second =
       order_until_known("dora-2", [&] { return shop_->order_to("dora-2", "dora", "nowhere"); });
-  teller_.say("another order is to go nowhere. A courier is reserved, and then there is no such address");
+  teller_.say("a second order has an invalid address, which is detected after a courier is reserved");
   const bool is_undone = comes_true([&] {
     return run({VOW_BINARY, "saga", "list", "--state", "compensated", "--endpoints",
                 cluster_->http_addresses()})
@@ -197,13 +195,13 @@ void Story::orders_are_delivered() {
   });
   teller_.expect(is_booked(second) && is_undone && shop_->reserved_for("dora-2").empty() &&
                      shop_->courier_of("dora-2").empty() && shop_->mail_about("dora-2").empty(),
-                 "the courier is free again, and the order is there to be fetched",
-                 fmt::format("the courier is '{}'", shop_->reserved_for("dora-2")));
+                 "the saga is compensated: the courier is released and the order remains for pickup",
+                 fmt::format("reserved courier: '{}'", shop_->reserved_for("dora-2")));
   teller_.more(vow_with("saga list"));
 }
 
 void Story::the_settlement_stands_still() {
-  teller_.chapter("The nightly settlement runs in two processes, and the one with the lock stands still");
+  teller_.chapter("Run two instances of the settlement job and pause the lock holder");
   const auto settlement = [&](const std::string& name) {
     return Process({.words = {SHOP_FOLDER "/shop-settlement"},
                     .environment = {{"DATABASE", databases_->orders()},
@@ -216,27 +214,27 @@ void Story::the_settlement_stands_still() {
   Process second = settlement("settlement-2");
   first.start();
   teller_.expect(comes_true([&] { return first.has_logged("settled "); }),
-                 "the first takes the lock and settles the orders so far");
+                 "the first instance acquires the lock and settles all orders so far");
   open_account("emil", 10);
   (void)order_until_known("emil-1", "emil", 1);
   wait_until_finished();
   second.start();
   (void)comes_true([&] { return second.has_logged("waiting"); });
   first.signal(SIGSTOP);
-  teller_.say("emil orders; the second process waits for the lock; the first is stopped (SIGSTOP)");
+  teller_.say("emil orders; the second instance waits for the lock; the first is paused (SIGSTOP)");
   teller_.expect(comes_true([&] { return second.has_logged("settled "); }),
-                 "its lease ends, and the second settles emil's order");
+                 "the lease expires, and the second instance settles emil's order");
   first.signal(SIGCONT);
   teller_.expect(comes_true([&] { return first.has_logged("VOW-5043"); }),
-                 "the first goes on (SIGCONT), wants to settle that order too, and is refused");
+                 "the first instance resumes (SIGCONT) and is fenced off");
   const std::int64_t too_many = databases_->coins_settled() - databases_->totals().coins_spent;
-  teller_.expect(too_many == 0, "every coin is settled once",
-                 fmt::format("{} more than were spent", too_many));
+  teller_.expect(too_many == 0, "every order is settled exactly once",
+                 fmt::format("settlements exceed revenue by {} cents", too_many));
   teller_.more(shell_command(databases_->orders(), "SELECT * FROM settlement"));
 }
 
 void Story::everything_dies() {
-  teller_.chapter("Everything dies, at moments that nobody chose");
+  teller_.chapter("Kill services and coordinators at random");
   run_traffic("late", 8s, [&](const Traffic&) {
     const auto until = Clock::now() + 7s;
     int deaths = 0;
@@ -253,12 +251,12 @@ void Story::everything_dies() {
         cluster_->start(leader);
       }
     }
-    teller_.say(fmt::format("{} times a process was killed and started again", deaths));
+    teller_.say(fmt::format("killed and restarted {} processes", deaths));
   });
 }
 
 void Story::the_books_are_read() {
-  teller_.chapter("The books are read");
+  teller_.chapter("Verify the databases");
   if (cluster_) wait_until_finished();
   const Totals& now = outcome_.books = databases_->totals();
   outcome_.pieces_at_first = pieces_at_first;
@@ -269,15 +267,15 @@ void Story::the_books_are_read() {
       booked_.begin(), booked_.end(), [&](const std::string& id) { return !now.orders.contains(id); }));
   outcome_.refused_and_booked = static_cast<std::uint64_t>(std::count_if(
       refused_.begin(), refused_.end(), [&](const std::string& id) { return now.orders.contains(id); }));
-  const auto missing = [](std::int64_t count) { return fmt::format("{} are missing", count); };
-  teller_.expect(outcome_.pieces_missing == 0, "every piece is in stock or in an order",
+  const auto missing = [](std::int64_t count) { return fmt::format("{} missing", count); };
+  teller_.expect(outcome_.pieces_missing == 0, "stock is conserved: every unit is in the inventory or in an order",
                  missing(outcome_.pieces_missing));
-  teller_.expect(outcome_.coins_missing == 0, "every coin is in an account or paid for an order",
+  teller_.expect(outcome_.coins_missing == 0, "money is conserved: every cent is in an account or paid for an order",
                  missing(outcome_.coins_missing));
-  teller_.expect(outcome_.promised_and_lost == 0, "every order that a customer was told is booked is there",
+  teller_.expect(outcome_.promised_and_lost == 0, "every confirmed order is recorded",
                  missing(static_cast<std::int64_t>(outcome_.promised_and_lost)));
-  teller_.expect(outcome_.refused_and_booked == 0, "none that was refused is");
-  teller_.more(shell_command(databases_->payments(), "SELECT SUM(coins) FROM account"));
+  teller_.expect(outcome_.refused_and_booked == 0, "no rejected order is recorded");
+  teller_.more(shell_command(databases_->payments(), "SELECT SUM(balance) FROM account"));
   if (!cluster_) return;
   std::vector<std::string> words{VOW_BINARY,       "audit", "--endpoints", cluster_->addresses(),
                                  "--grace-period", "30s",   "-o",          "json"};
@@ -295,14 +293,12 @@ void Story::the_books_are_read() {
       (looked_at ? looked_at->optValue<std::uint64_t>("prepared", 0) : 0) + (faults ? faults->size() : 0);
   teller_.expect(
       outcome_.audit_holds && outcome_.leftovers == 0,
-      fmt::format("`vow audit` finds all databases as the coordinators decided, and nothing left over "
+      fmt::format("`vow audit` finds no inconsistent or unfinished branch "
                   "({} transactions)",
                   looked_at ? looked_at->optValue<std::uint64_t>("transactions", 0) : 0),
       said.text);
   teller_.more(command);
 }
-
-// --- what chapters are made of
 
 void Story::open_account(const std::string& owner, std::int64_t coins) {
   shop_->open_account(owner, coins);
@@ -355,15 +351,15 @@ void Story::run_traffic(const std::string& name, std::chrono::milliseconds time,
       while (!stop.stop_requested()) {
         std::this_thread::sleep_for(200ms);
         const auto count = traffic.count();
-        teller_.going_on(fmt::format("{} orders booked, {} sent again", count.booked, count.sent_again));
+        teller_.going_on(fmt::format("{} orders placed, {} retries", count.booked, count.sent_again));
       }
     });
-    meanwhile(traffic);  // on this thread: processes end with the thread that started them
+    meanwhile(traffic);  // must run on this thread: a child process dies with the thread that started it
     std::this_thread::sleep_until(begun + time);
     traffic.stop();
   }
   const auto count = traffic.count();
-  teller_.say(fmt::format("{} customers: {} orders booked, {} sent again, {} unknown; longest pause {} ms",
+  teller_.say(fmt::format("{} customers: {} orders placed, {} retries, {} unknown; longest stall {} ms",
                           habits.customers, count.booked, count.sent_again, count.unknown,
                           traffic.longest_pause_ms()));
   outcome_.orders += count.orders;
@@ -378,11 +374,11 @@ void Story::wait_until_finished() {
   const auto until = Clock::now() + 20s;
   std::size_t left = cluster_->unfinished();
   while (left > 0 && Clock::now() < until) {
-    teller_.going_on(fmt::format("{} transactions are being finished", left));
+    teller_.going_on(fmt::format("waiting for {} transactions to finish", left));
     std::this_thread::sleep_for(100ms);
     left = cluster_->unfinished();
   }
-  if (left > 0) teller_.expect(false, "all transactions come to their end", fmt::format("{} have not", left));
+  if (left > 0) teller_.expect(false, "all transactions finish", fmt::format("{} unfinished", left));
 }
 
 std::chrono::milliseconds Story::some_time(int from_ms, int to_ms) {

@@ -1,4 +1,4 @@
-// The story that the demo tells: a shop takes orders, and what can die dies.
+// The demo scenario: a shop takes orders while its services and coordinators are killed.
 #pragma once
 
 #include <csignal>
@@ -21,11 +21,11 @@ struct Plan {
   std::string database = "sqlite";
   bool with_vow = true;
   std::string charges = "xa";
-  std::uint64_t seed = 0;  // of the moments at which processes die
+  std::uint64_t seed = 0;  // determines when processes are killed
   std::string folder;
 };
 
-// What came of it, in figures.
+// The results of one run.
 struct Outcome {
   std::uint64_t orders = 0;
   std::uint64_t committed = 0;
@@ -33,13 +33,13 @@ struct Outcome {
   std::uint64_t unknown = 0;
   std::int64_t pieces_missing = 0;
   std::int64_t coins_missing = 0;
-  std::uint64_t promised_and_lost = 0;  // customers were told that they are booked
+  std::uint64_t promised_and_lost = 0;  // confirmed to the customer but missing from the database
   std::uint64_t refused_and_booked = 0;
-  std::uint64_t leftovers = 0;  // branches that nobody ended
+  std::uint64_t leftovers = 0;  // unfinished branches and audit violations
   bool audit_holds = true;
   std::int64_t pieces_at_first = 0;
   std::int64_t coins_at_first = 0;
-  Totals books;  // as they are at the end
+  Totals books;  // at the end of the run
 
   [[nodiscard]] bool is_conserved() const {
     return pieces_missing == 0 && coins_missing == 0 && promised_and_lost == 0 && refused_and_booked == 0;
@@ -48,14 +48,15 @@ struct Outcome {
 
 class Story {
  public:
-  // Starts everything.
+  // Starts the databases, the cluster and the shop.
   Story(const Plan& plan, Teller& teller);
   ~Story();
 
   [[nodiscard]] Outcome tell();
-  // Instead of the story (watch.cc). It goes on until one of these signals comes, which must be blocked.
+  // Runs the interactive mode (watch.cc) instead of run_all(), until one of `signals` arrives. The caller
+  // must have blocked them.
   [[nodiscard]] Outcome watch(const sigset_t& ends);
-  // What a person can look at while it runs.
+  // Prints the addresses and paths for inspecting the running system.
   void say_where_it_is();
   [[nodiscard]] const Databases& databases() const { return *databases_; }
 
@@ -71,11 +72,11 @@ class Story {
   void everything_dies();
   void the_books_are_read();
 
-  // One customer's order, on a thread of its own, until its end is known.
+  // Places one order on a new thread, retrying until its outcome is known.
   [[nodiscard]] std::jthread order_meanwhile(const std::string& id, const std::string& customer, int& status);
   int order_until_known(const std::string& id, const std::string& customer, std::int64_t pieces);
   int order_until_known(const std::string& id, const std::function<http::Answer()>& order);
-  // Until it holds, for some seconds.
+  // Polls `condition` for up to 20 seconds and returns whether it became true.
   [[nodiscard]] bool comes_true(const std::function<bool()>& holds);
   void open_account(const std::string& owner, std::int64_t coins);
   void run_traffic(const std::string& name, std::chrono::milliseconds time,

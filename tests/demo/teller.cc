@@ -27,8 +27,8 @@ void Teller::going_on(const std::string& text) {
 }
 
 void Teller::expect(bool holds, const std::string& promise, const std::string& otherwise) {
-  if (holds) return line("   held: " + promise);
-  line(fmt::format("   BROKEN: {}{}", promise, otherwise.empty() ? "" : "; " + otherwise));
+  if (holds) return line("   ok: " + promise);
+  line(fmt::format("   FAILED: {}{}", promise, otherwise.empty() ? "" : "; " + otherwise));
   const std::lock_guard lock(mutex_);
   broken_.push_back(promise);
 }

@@ -1,4 +1,4 @@
-// How the story is told: chapters, one line that changes while something goes on, and what held. Thread-safe.
+// Prints the demo's output: numbered sections, a progress line and check results. Thread-safe.
 #pragma once
 
 #include <mutex>
@@ -13,11 +13,11 @@ class Teller {
 
   void chapter(const std::string& title);
   void say(const std::string& text);
-  // The command that shows more of it.
+  // Prints a command that shows more detail.
   void more(const std::string& command);
-  // Replaces itself on a terminal; elsewhere nothing is said.
+  // Overwrites the progress line. Does nothing unless the output is a terminal.
   void going_on(const std::string& text);
-  // A promise: said either way, and remembered if it did not hold.
+  // Prints the result of a check. A failure is recorded and printed with `detail`.
   void expect(bool holds, const std::string& promise, const std::string& otherwise = "");
   [[nodiscard]] const std::vector<std::string>& broken() const { return broken_; }
 
@@ -25,7 +25,7 @@ class Teller {
   void line(const std::string& text);
 
   const bool is_terminal_;
-  std::mutex mutex_;  // guards what follows, and the terminal
+  std::mutex mutex_;  // guards the members below and standard output
   bool is_going_on_ = false;
   int chapters_ = 0;
   std::vector<std::string> broken_;

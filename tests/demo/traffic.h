@@ -1,4 +1,4 @@
-// Customers who order tea, all the time, and send an order again until they know what became of it.
+// Load generator: customers who order continuously and retry each order until its outcome is known.
 #pragma once
 
 #include <atomic>
@@ -16,33 +16,33 @@ namespace vow::demo {
 
 struct Habits {
   std::size_t customers = 8;
-  std::chrono::milliseconds pause{0};  // between two orders
-  std::chrono::seconds patience{20};   // how long one is sent again
-  int delivery_every = 0;              // so many orders, one is to be delivered; 0: none
+  std::chrono::milliseconds pause{0};  // between orders
+  std::chrono::seconds patience{20};   // how long to retry an order
+  int delivery_every = 0;              // every nth order is delivered; 0 for none
 };
 
 class Traffic {
  public:
-  // Each customer has an account, is named `name` and a number, and orders until stop().
+  // Starts one thread per customer. The accounts "<name>-1", "<name>-2", ... must exist.
   Traffic(const Shop& shop, const std::string& name, const Habits& habits);
   ~Traffic() { stop(); }
   Traffic(const Traffic&) = delete;
   Traffic& operator=(const Traffic&) = delete;
 
-  // Returns once each customer knows of his last order, or has asked for it in vain for 20 s.
+  // Waits for each customer's last order, which is retried for at most 20 more seconds.
   void stop();
 
   struct Count {
     std::uint64_t orders = 0;
     std::uint64_t booked = 0;
-    std::uint64_t refused = 0;  // certainly nothing was done
+    std::uint64_t refused = 0;  // definitely had no effect
     std::uint64_t sent_again = 0;
-    std::uint64_t unknown = 0;  // nobody could say
+    std::uint64_t unknown = 0;  // no outcome before the timeout
   };
   [[nodiscard]] Count count() const;
-  // The longest that nothing was booked.
+  // Returns the longest interval in which no order was placed.
   [[nodiscard]] std::int64_t longest_pause_ms() const;
-  // Of which the customers were told so.
+  // Return the ids of the orders that were confirmed or rejected.
   [[nodiscard]] std::set<std::string> booked() const;
   [[nodiscard]] std::set<std::string> refused() const;
 
@@ -53,7 +53,7 @@ class Traffic {
   const Shop& shop_;
   const Habits habits_;
   std::atomic<bool> stopping_{false};
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   Count count_;
   std::set<std::string> booked_;
   std::set<std::string> refused_;

@@ -1,4 +1,4 @@
-// The shop sells on while a person kills and starts its processes, on a page that the demo serves.
+// Interactive mode: the shop takes orders while the user kills and restarts its processes from a web page.
 #include <csignal>
 #include <deque>
 #include <mutex>
@@ -16,11 +16,12 @@ using namespace std::chrono_literals;
 constexpr const char* services[] = {"inventory", "payments", "orders", "couriers"};
 constexpr std::size_t processes = Cluster::size + std::size(services);  // the nodes come first
 
-// The page only leaves wishes here. The main thread carries them out, since a process ends with the thread that started it.
+// The web page. Its handler only queues actions; the main thread executes them, because a child process dies
+// with the thread that started it.
 class Buttons {
  public:
   [[nodiscard]] std::string address() const { return fmt::format("http://127.0.0.1:{}/", server_.port()); }
-  // Returns what was pressed since the last call: "/kill/3".
+  // Publishes `state` and returns the actions queued since the last call, such as "/kill/3".
   [[nodiscard]] std::deque<std::string> exchange(std::string state) {
     const std::lock_guard lock(mutex_);
     state_ = std::move(state);
@@ -43,7 +44,7 @@ class Buttons {
     response.sendBuffer(state_.data(), state_.size());
   }
 
-  std::mutex mutex_;  // guards the next two
+  std::mutex mutex_;  // guards state_ and pressed_
   std::string state_ = "null";
   std::deque<std::string> pressed_;
   testing::HttpService server_{std::bind_front(&Buttons::answer, this)};
@@ -55,13 +56,13 @@ std::string state_of(Cluster& cluster, Shop& shop, const Traffic::Count& count) 
   const auto leader = cluster.leader_now();
   std::vector<std::string> all;
   for (std::size_t i = 0; i < Cluster::size; ++i)
-    all.push_back(fmt::format(R"({{"name":"node-{}","runs":{},"leads":{},"console":"{}"}})", i + 1,
+    all.push_back(fmt::format(R"({{"name":"node-{}","running":{},"is_leader":{},"console":"{}"}})", i + 1,
                               cluster.is_running(i), leader == i, cluster.console(i)));
   for (std::size_t i = Cluster::size; i < processes; ++i)
-    all.push_back(fmt::format(R"({{"name":"{}","runs":{}}})", services[i - Cluster::size],
+    all.push_back(fmt::format(R"({{"name":"{}","running":{}}})", services[i - Cluster::size],
                               shop.is_running(service_of(i))));
   const http::Answer status = leader ? http::get(cluster.http_port(*leader), "/v1/status") : http::Answer();
-  return fmt::format(R"({{"booked":{},"sent_again":{},"processes":[{}],"status":{}}})", count.booked,
+  return fmt::format(R"({{"placed":{},"retries":{},"processes":[{}],"status":{}}})", count.booked,
                      count.sent_again, fmt::join(all, ","), status.status == 200 ? status.body : "null");
 }
 
@@ -73,9 +74,9 @@ Outcome Story::watch(const sigset_t& ends) {
     if (nth >= Cluster::size && !shop_->is_running(service_of(nth))) shop_->start(service_of(nth));
   };
   Buttons buttons;
-  teller_.chapter("The shop sells until Ctrl-C, or for an hour. Open these two side by side");
-  teller_.say("the console: " + cluster_->console(0));
-  teller_.say("the buttons: " + buttons.address());
+  teller_.chapter("Taking orders until Ctrl-C, for at most an hour. Open both pages");
+  teller_.say("console: " + cluster_->console(0));
+  teller_.say("control panel: " + buttons.address());
   const Habits habits{.customers = 3, .pause = 150ms, .patience = 2h, .delivery_every = 10};
   run_traffic(
       "guest", 0ms,
@@ -91,7 +92,7 @@ Outcome Story::watch(const sigset_t& ends) {
             }
           }
         }
-        pthread_sigmask(SIG_UNBLOCK, &ends, nullptr);  // a second Ctrl-C ends it at once
+        pthread_sigmask(SIG_UNBLOCK, &ends, nullptr);  // a second Ctrl-C exits immediately
         for (std::size_t nth = 0; nth < processes; ++nth) start(nth);
       },
       habits);

@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""The couriers: a service that takes part in sagas without Vow's SDK.
+"""The couriers service, which takes part in sagas over plain HTTP, without the SDK.
 
-  POST /reservations    {"order": "o-17", "to": "Oslo"}: reserves a courier, and answers who it is
-                        409: nobody goes there
-  POST /cancellations   undoes it: {"input": ..., "output": ...} of the reservation
-  GET /reservations     {"o-17": "Kari", ...}: those that hold
-  POST /mails           {"order": "o-17", "to": "ada", "courier": "Kari"}: tells the customer who comes
-  GET /mails            {"o-17": "ada: Kari is on the way", ...}: those that were sent
+  POST /reservations    {"order": "o-17", "to": "Oslo"}: reserves a courier and returns the name,
+                        or 409 if no courier serves the destination
+  POST /cancellations   {"input": ..., "output": ...} of a reservation: compensates it
+  GET /reservations     returns the active reservations: {"o-17": "Kari", ...}
+  POST /mails           {"order": "o-17", "to": "ada", "courier": "Kari"}: emails the customer
+  GET /mails            returns the sent emails: {"o-17": "ada: Kari is on the way", ...}
 
-What a step of a saga asks of a service is in Steps: each is done once, whatever is repeated, and a step that was refused or
-undone is never done after all.
+The Steps class implements what a saga requires of a service: each step is idempotent, and a step that was refused
+or compensated is never executed later.
 
 Environment: LISTEN, DATABASE (a file).
 """
@@ -22,36 +22,36 @@ COURIERS = {"Oslo": "Kari", "Bergen": "Olav", "nowhere": "Ola"}
 
 
 class Steps:
-    """One row for each step, by saga and step: the answer that it was given. It is written with the work, or not at all."""
+    """Stores the response to each step, keyed by saga and step, in the same transaction as the step's work."""
 
     def __init__(self, path):
         self.path = path
         with self.database() as db:
-            db.execute("CREATE TABLE IF NOT EXISTS step(id TEXT PRIMARY KEY, status INTEGER, answer TEXT)")
+            db.execute("CREATE TABLE IF NOT EXISTS step(id TEXT PRIMARY KEY, status INTEGER, response TEXT)")
             db.execute("CREATE TABLE IF NOT EXISTS reservation(purchase TEXT, courier TEXT)")
             db.execute("CREATE TABLE IF NOT EXISTS mail(purchase TEXT, text TEXT)")
 
     def database(self):
         return sqlite3.connect(self.path, timeout=10)
 
-    def do(self, step, work):
-        with self.database() as db:  # commits at the end, and rolls back if something is thrown
+    def execute(self, step, work):
+        with self.database() as db:  # commits on success, rolls back on an exception
             db.execute("BEGIN IMMEDIATE")
-            before = db.execute("SELECT status, answer FROM step WHERE id = ?", (step,)).fetchone()
-            if before:
-                return before[0], json.loads(before[1])
-            status, answer = work(db)
-            db.execute("INSERT INTO step VALUES (?, ?, ?)", (step, status, json.dumps(answer)))
-            return status, answer
+            previous = db.execute("SELECT status, response FROM step WHERE id = ?", (step,)).fetchone()
+            if previous:
+                return previous[0], json.loads(previous[1])
+            status, response = work(db)
+            db.execute("INSERT INTO step VALUES (?, ?, ?)", (step, status, json.dumps(response)))
+            return status, response
 
-    def undo(self, step, by_hand, work):
+    def compensate(self, step, manual, work):
         with self.database() as db:
             db.execute("BEGIN IMMEDIATE")
-            done = db.execute("SELECT 1 FROM step WHERE id = ? AND status = 200", (step,)).fetchone()
-            if done or by_hand:  # an operator has done it, so there is no record of it here
+            executed = db.execute("SELECT 1 FROM step WHERE id = ? AND status = 200", (step,)).fetchone()
+            if executed or manual:  # a step that an operator completed manually has no row here
                 work(db)
-            never = json.dumps({"why": "it was undone"})
-            db.execute("INSERT OR REPLACE INTO step VALUES (?, 409, ?)", (step, never))
+            refusal = json.dumps({"error": "the step was compensated"})
+            db.execute("INSERT OR REPLACE INTO step VALUES (?, 409, ?)", (step, refusal))
             return 200, {}
 
 
@@ -59,7 +59,7 @@ def reserve(order):
     def work(db):
         courier = COURIERS.get(order["to"])
         if courier is None:
-            return 409, {"why": "nobody goes to " + order["to"]}
+            return 409, {"error": "no courier serves " + order["to"]}
         db.execute("INSERT INTO reservation VALUES (?, ?)", (order["order"], courier))
         return 200, {"courier": courier}
 
@@ -71,7 +71,7 @@ def cancel(reservation):
 
 
 def send(mail):
-    """A mail cannot be called back, so it comes last in its saga. Here it goes into a table; a mail server would take it from there."""
+    """Queues an email in an outbox table. An email cannot be recalled, so this is the saga's last step."""
 
     def work(db):
         text = mail["to"] + ": " + mail["courier"] + " is on the way"
@@ -88,19 +88,19 @@ class Couriers(BaseHTTPRequestHandler):
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["content-length"])))
         if self.path == "/reservations":
-            self.answer(*self.steps.do(self.headers["idempotency-key"], reserve(body)))
+            self.respond(*self.steps.execute(self.headers["idempotency-key"], reserve(body)))
         elif self.path == "/mails":
-            self.answer(*self.steps.do(self.headers["idempotency-key"], send(body)))
-        else:  # the key under which the step was done
+            self.respond(*self.steps.execute(self.headers["idempotency-key"], send(body)))
+        else:  # rebuild the idempotency key of the step to compensate
             step = self.headers["vow-saga"] + "/" + self.headers["vow-step"]
-            self.answer(*self.steps.undo(step, "vow-by-hand" in self.headers, cancel(body)))
+            self.respond(*self.steps.compensate(step, "vow-by-hand" in self.headers, cancel(body)))
 
     def do_GET(self):
         with self.steps.database() as db:
             table = "mail" if self.path == "/mails" else "reservation"
-            self.answer(200, dict(db.execute("SELECT * FROM " + table)))
+            self.respond(200, dict(db.execute("SELECT * FROM " + table)))
 
-    def answer(self, status, body):
+    def respond(self, status, body):
         text = json.dumps(body).encode()
         self.send_response(status)
         self.send_header("content-length", str(len(text)))

@@ -1,8 +1,8 @@
-// The database of a service: SQLite, PostgreSQL or MariaDB, as its URL says. Services speak plain SQL to it,
-// with ? for each value, and never see which one it is.
+// A minimal SQL interface over SQLite, PostgreSQL and MariaDB, selected by URL. Statements use ? as the
+// parameter placeholder.
 //
-// Most services have one kind of database, and need none of this: they use what
-// vow::postgres::resource::enlist() and its like return.
+// This layer exists only so that the example runs on every supported database. A real service would use the
+// connection returned by vow::postgres::resource::enlist() or its equivalent directly.
 #pragma once
 
 #include <cstdint>
@@ -22,11 +22,11 @@ using Value = std::variant<std::int64_t, std::string>;
 using Values = std::vector<Value>;
 using Rows = std::vector<std::vector<std::string>>;
 
-// Within one transaction, while its function runs.
+// A connection bound to one transaction. Valid only until the transaction's function returns.
 class Statements {
  public:
   virtual ~Statements() = default;
-  // Returns how many rows it has changed.
+  // Returns the number of affected rows.
   virtual std::size_t change(const std::string& sql, const Values& values) = 0;
   virtual Rows ask(const std::string& sql, const Values& values) = 0;
 };
@@ -36,20 +36,21 @@ class Database {
  public:
   virtual ~Database() = default;
 
-  // The work of `tx` here, which commits and rolls back with it.
+  // Enlists this database in `tx`. The statements commit or roll back with the transaction.
   [[nodiscard]] virtual std::unique_ptr<Statements> in(vow::tx& tx) = 0;
-  // Throws vow::lock_lost if the lock is not the caller's any more. To be called before the work.
+  // Throws vow::lock_lost if the caller no longer holds the lock. Call it before any statement.
   virtual void fence(vow::tx& tx, const vow::lock& held) = 0;
 
-  // Work in two steps, for when others must not wait until a transaction ends: `attempt` is committed at
-  // once, and `confirm` or `cancel` follows. What `attempt` leaves in `bytes`, they are given.
+  // Registers a try-confirm-cancel action, which holds no row locks for the duration of the transaction:
+  // `try_step` commits immediately, and `confirm` or `cancel` runs once the outcome is known. Both receive
+  // the `payload` left by `try_step`.
   using Step = std::function<void(Statements& db, const vow::branch_info& about, std::string& bytes)>;
   [[nodiscard]] virtual vow::action tcc(const std::string& name, Step attempt, Step confirm, Step cancel) = 0;
-  // A step of sagas, which call it "<name of the database>/<name>".
+  // Registers a saga step, which saga definitions refer to as "<database name>/<name>".
   virtual void saga_step(const std::string& name, Step work, Step undo) = 0;
 };
 
-// `name` is what the coordinator calls it. The tables are made if they are not there.
+// Opens a database, registers it as the resource `name`, and executes `schema`. Example URLs:
 //
 //   sqlite:/var/lib/shop/orders.db
 //   postgresql://user:password@host:5432/orders
@@ -57,7 +58,7 @@ class Database {
 [[nodiscard]] std::unique_ptr<Database> open_database(vow::client& client, const std::string& name,
                                                       const std::string& url, const std::string& tables);
 
-// One for each kind, which open_database() chooses from.
+// The backends of open_database().
 [[nodiscard]] std::unique_ptr<Database> open_sqlite(vow::client& client, const std::string& name,
                                                     const std::string& path, const std::string& tables);
 [[nodiscard]] std::unique_ptr<Database> open_postgres(vow::client& client, const std::string& name,

@@ -23,8 +23,7 @@ class PostgresStatements final : public Statements {
   }
 
  private:
-  // libpqxx 6 takes a list of values only one by one: they are put into the text, quoted by the server's
-  // rules.
+  // libpqxx 6 cannot bind a variable number of parameters, so the values are quoted and interpolated.
   pqxx::result run(const std::string& sql, const Values& values) {
     std::string text;
     std::size_t next = 0;

@@ -89,7 +89,8 @@ class SqliteDatabase final : public Database {
 
 }  // namespace
 
-// The tables come first: a branch may not make any, and the resource is this process's only connection.
+// Creates the tables first: a branch cannot execute DDL, and afterwards the resource must be this process's
+// only connection to the file.
 std::unique_ptr<Database> open_sqlite(vow::client& client, const std::string& name, const std::string& path,
                                       const std::string& tables) {
   make_tables(path, tables);

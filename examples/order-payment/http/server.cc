@@ -35,7 +35,7 @@ class RoutesHandler final : public Poco::Net::HTTPRequestHandler {
       answer_problem(response, HTTPResponse::HTTP_BAD_REQUEST, why.what());
     } catch (const std::exception& why) {
       std::fprintf(stderr, "%s %s: %s\n", request.getMethod().c_str(), request.getURI().c_str(), why.what());
-      answer_problem(response, HTTPResponse::HTTP_INTERNAL_SERVER_ERROR, "the service's log says why");
+      answer_problem(response, HTTPResponse::HTTP_INTERNAL_SERVER_ERROR, "internal error; see the service log");
     }
   }
 
@@ -70,20 +70,20 @@ Body::Body(Request& request) {
   try {
     object_ = Poco::JSON::Parser().parse(text).extract<Poco::JSON::Object::Ptr>();
   } catch (const Poco::Exception&) {
-    throw BadRequest("the body is no JSON object");
+    throw BadRequest("the request body must be a JSON object");
   }
 }
 
 std::string Body::text(const std::string& key) const {
   const auto is = object_->get(key);
-  if (!is.isString()) throw BadRequest("'" + key + "' must be a text");
+  if (!is.isString()) throw BadRequest("'" + key + "' must be a string");
   return is.toString();
 }
 
 std::int64_t Body::count(const std::string& key) const {
   const auto is = object_->get(key);
   const bool is_count = is.isInteger() && is.convert<std::int64_t>() >= 0;
-  if (!is_count) throw BadRequest("'" + key + "' must be a whole number, 0 or more");
+  if (!is_count) throw BadRequest("'" + key + "' must be a non-negative integer");
   return is.convert<std::int64_t>();
 }
 
@@ -109,11 +109,11 @@ void Routes::handle(Request& request, Response& response) const {
   }
   const bool is_alive = path == "/health";
   Poco::JSON::Object body;
-  body.set("detail", is_alive ? "well" : "there is nothing at " + path);
+  body.set("detail", is_alive ? "ok" : "no route for " + path);
   answer(response, is_alive ? HTTPResponse::HTTP_OK : HTTPResponse::HTTP_NOT_FOUND, body);
 }
 
-// Signals are held back before other threads begin, so that none of those gets them.
+// Blocks the signals before any other thread starts, so that all threads inherit the mask.
 int run_service(const std::function<void()>& service) {
   const sigset_t ends = signals_that_end();
   pthread_sigmask(SIG_BLOCK, &ends, nullptr);
@@ -135,7 +135,7 @@ void serve_until_stopped(const std::string& name, const std::string& address, co
   Poco::Net::HTTPServer server(new RoutesFactory(routes), threads,
                                Poco::Net::ServerSocket(Poco::Net::SocketAddress(address)), how);
   server.start();
-  std::fprintf(stderr, "%s listens on %s\n", name.c_str(), server.socket().address().toString().c_str());
+  std::fprintf(stderr, "%s listening on %s\n", name.c_str(), server.socket().address().toString().c_str());
   const sigset_t ends = signals_that_end();
   int signal = 0;
   sigwait(&ends, &signal);

@@ -1,4 +1,4 @@
-// HTTP for a service: routes, until somebody ends the process with SIGTERM or SIGINT.
+// A minimal HTTP server with routing and graceful shutdown on SIGTERM or SIGINT.
 #pragma once
 
 #include <cstdint>
@@ -22,13 +22,12 @@ struct BadRequest : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-// The whole body of a request, a JSON object. What is not as it should be throws BadRequest, which is
-// answered with 400.
+// The JSON object in a request body. Invalid input throws BadRequest, which results in status 400.
 class Body {
  public:
   explicit Body(Request& request);
   [[nodiscard]] std::string text(const std::string& key) const;
-  // 0 or more.
+  // Returns a non-negative integer.
   [[nodiscard]] std::int64_t count(const std::string& key) const;
   [[nodiscard]] const Poco::JSON::Object& json() const { return *object_; }
 
@@ -41,13 +40,13 @@ void answer(Response& response, Status status, const Poco::JSON::Object& body = 
 
 class Routes {
  public:
-  // `name` is what follows `path` in the request's: "/accounts/ada" for the path "/accounts/" has the name
-  // "ada".
+  // `name` is the remainder of the request path: "ada" for a request to "/accounts/ada" on the route
+  // "/accounts/".
   using Handler = std::function<void(Request& request, Response& response, const std::string& name)>;
   void add(const std::string& method, const std::string& path, Handler handler) {
     all_.push_back({method, path, std::move(handler)});
   }
-  // GET /health answers 200 by itself.
+  // Dispatches the request. GET /health is built in and returns 200.
   void handle(Request& request, Response& response) const;
 
  private:
@@ -59,10 +58,10 @@ class Routes {
   std::vector<Route> all_;
 };
 
-// The whole of main(): runs `service` and says what went wrong, if anything. SIGTERM and SIGINT wait for
-// serve_until_stopped().
+// Runs `service`, prints any exception, and returns the exit status for main(). SIGTERM and SIGINT are
+// blocked until serve_until_stopped() accepts them.
 int run_service(const std::function<void()>& service);
-// Returns once it is asked to end, and what was under way is answered.
+// Serves requests until SIGTERM or SIGINT arrives, then waits for the requests in flight.
 void serve_until_stopped(const std::string& name, const std::string& address, const Routes& routes);
 
 }  // namespace shop

@@ -1,8 +1,8 @@
-// The inventory: how many pieces of each item there are, and what a piece costs.
+// The inventory service: the stock level and unit price of each item.
 //
-//   PUT /items/tea  {"pieces": 10, "coins": 3}     how it is from now on
-//   GET /items/tea                                 how it is
-//   POST /takings   {"item": "tea", "pieces": 2}   takes them, as a part of the caller's transaction
+//   PUT /items/tea     {"quantity": 10, "price_cents": 3}   creates or replaces an item
+//   GET /items/tea                                          returns the item
+//   POST /allocations  {"item": "tea", "quantity": 2}       deducts stock in the caller's transaction
 //
 // Environment: LISTEN, DATABASE, VOW_ENDPOINTS, VOW_PROCESS.
 #include <vow/client.h>
@@ -18,8 +18,8 @@ namespace {
 using Poco::Net::HTTPResponse;
 
 constexpr const char* tables =
-    "CREATE TABLE IF NOT EXISTS item(name VARCHAR(64) PRIMARY KEY, pieces BIGINT NOT NULL, coins BIGINT NOT "
-    "NULL)";
+    "CREATE TABLE IF NOT EXISTS item(name VARCHAR(64) PRIMARY KEY, quantity BIGINT NOT NULL, "
+    "price_cents BIGINT NOT NULL)";
 
 class Inventory {
  public:
@@ -27,40 +27,40 @@ class Inventory {
 
   void put(shop::Request& request, shop::Response& response, const std::string& name) {
     const shop::Body body(request);
-    const std::int64_t pieces = body.count("pieces");
-    const std::int64_t coins = body.count("coins");
+    const std::int64_t pieces = body.count("quantity");
+    const std::int64_t coins = body.count("price_cents");
     client_.run("put-item", [&](vow::tx& tx) {
       const auto db = items_.in(tx);
       db->change("DELETE FROM item WHERE name = ?", {name});
-      db->change("INSERT INTO item(name, pieces, coins) VALUES (?, ?, ?)", {name, pieces, coins});
+      db->change("INSERT INTO item(name, quantity, price_cents) VALUES (?, ?, ?)", {name, pieces, coins});
     });
     shop::answer(response, HTTPResponse::HTTP_OK, body.json());
   }
 
   void get(shop::Request&, shop::Response& response, const std::string& name) {
     const auto rows = client_.run("get-item", [&](vow::tx& tx) {
-      return items_.in(tx)->ask("SELECT pieces, coins FROM item WHERE name = ?", {name});
+      return items_.in(tx)->ask("SELECT quantity, price_cents FROM item WHERE name = ?", {name});
     });
     if (rows.empty()) return shop::answer(response, HTTPResponse::HTTP_NOT_FOUND);
     Poco::JSON::Object body;
-    body.set("pieces", std::stoll(rows[0][0]));
-    body.set("coins", std::stoll(rows[0][1]));
+    body.set("quantity", std::stoll(rows[0][0]));
+    body.set("price_cents", std::stoll(rows[0][1]));
     shop::answer(response, HTTPResponse::HTTP_OK, body);
   }
 
   void take(shop::Request& request, shop::Response& response, const std::string&) {
     const shop::Body body(request);
     const std::string item = body.text("item");
-    const std::int64_t pieces = body.count("pieces");
+    const std::int64_t pieces = body.count("quantity");
     response.setContentType("application/json");
-    vow::poco::serve(client_, "take-items", request, response, [&](vow::tx& tx) {
+    vow::poco::serve(client_, "allocate-stock", request, response, [&](vow::tx& tx) {
       const auto db = items_.in(tx);
       const std::size_t taken = db->change(
-          "UPDATE item SET pieces = pieces - ? WHERE name = ? AND pieces >= ?", {pieces, item, pieces});
+          "UPDATE item SET quantity = quantity - ? WHERE name = ? AND quantity >= ?", {pieces, item, pieces});
       if (taken == 0) throw vow::poco::refusal(HTTPResponse::HTTP_CONFLICT, item + " is out of stock");
-      const auto rows = db->ask("SELECT coins FROM item WHERE name = ?", {item});
+      const auto rows = db->ask("SELECT price_cents FROM item WHERE name = ?", {item});
       Poco::JSON::Object took;
-      took.set("coins", pieces * std::stoll(rows.at(0).at(0)));
+      took.set("amount", pieces * std::stoll(rows.at(0).at(0)));
       return shop::text_of(took);
     });
   }
@@ -81,7 +81,7 @@ int main() {
     shop::Routes routes;
     routes.add("PUT", "/items/", std::bind_front(&Inventory::put, &inventory));
     routes.add("GET", "/items/", std::bind_front(&Inventory::get, &inventory));
-    routes.add("POST", "/takings", std::bind_front(&Inventory::take, &inventory));
+    routes.add("POST", "/allocations", std::bind_front(&Inventory::take, &inventory));
     shop::serve_until_stopped("inventory", shop::setting("LISTEN", "127.0.0.1:7501"), routes);
   });
 }

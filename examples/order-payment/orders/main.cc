@@ -1,16 +1,16 @@
-// The orders: what customers have bought. An order takes pieces from the inventory, charges the customer, and
-// is booked here: all three, or none.
+// The orders service. Placing an order deducts stock, charges the customer and records the order, atomically.
 //
-//   POST /orders  {"id": "o-17", "customer": "ada", "item": "tea", "pieces": 2, "deliver_to": "Oslo"}
-//     201  it is booked; 200: it was before, so it may be sent again
-//     402, 409  it cannot be: not enough coins, out of stock. Nothing was done
-//     503  not now. Nothing was done
-//     202  not known yet: ask GET /orders/o-17, or send it again
+//   POST /orders  {"id": "o-17", "customer": "ada", "item": "tea", "quantity": 2, "deliver_to": "Oslo"}
+//     201       the order was placed
+//     200       the order already exists (the request is idempotent)
+//     402, 409  insufficient funds, or out of stock; nothing changed
+//     503       temporarily unavailable; nothing changed
+//     202       the outcome is not known yet: poll GET /orders/o-17, or retry
 //   GET /orders/o-17
 //
-// An order with `deliver_to` is delivered once it is booked. That takes longer than a transaction may, so it is a saga that
-// begins with the order's transaction: a courier is reserved, the delivery is noted here, and the customer gets a mail. If it
-// cannot be noted, the courier is free again.
+// An order with `deliver_to` is also delivered. Delivery takes too long for a transaction, so it is a saga
+// that starts when the order commits: reserve a courier, record the courier in the order, and email the
+// customer. If the courier cannot be recorded, the reservation is cancelled.
 //
 // Environment: LISTEN, DATABASE, INVENTORY, PAYMENTS, COURIERS, ORDER_TIMEOUT_S, VOW_ENDPOINTS, VOW_PROCESS.
 #include <optional>
@@ -32,27 +32,28 @@ using Poco::Net::HTTPResponse;
 
 constexpr const char* tables =
     "CREATE TABLE IF NOT EXISTS purchase(id VARCHAR(64) PRIMARY KEY, customer VARCHAR(64) NOT NULL, "
-    "item VARCHAR(64) NOT NULL, pieces BIGINT NOT NULL, coins BIGINT NOT NULL, courier VARCHAR(64))";
+    "item VARCHAR(64) NOT NULL, quantity BIGINT NOT NULL, amount BIGINT NOT NULL, courier VARCHAR(64))";
 
-// `couriers` is their service's address.
+// Returns the definition of the delivery saga. `couriers` is the base URL of the couriers service.
 std::string delivery_by(const std::string& couriers) {
   return R"({"name": "delivery", "steps": [
     {"name": "courier", "call": "POST )" +
          couriers + R"(/reservations", "compensate": "POST )" + couriers +
          R"(/cancellations", "input": "$.input"},
-    {"name": "note", "call": "orders-db/note-delivery",
+    {"name": "assign", "call": "orders-db/assign-courier",
      "input": ["$.input.order", "$.input.to", "$.steps.courier.courier"], "pivot": true},
     {"name": "mail", "call": "POST )" +
          couriers + R"(/mails",
      "input": {"order": "$.input.order", "to": "$.input.customer", "courier": "$.steps.courier.courier"}}]})";
 }
 
-// Another service of ours.
+// HTTP client for another service of the shop.
 class Service {
  public:
   explicit Service(const std::string& url) : url_(url) {}
 
-  // Throws what run() understands if it is not done.
+  // Calls the service within `tx`. On failure, throws an exception from which client::run() decides whether
+  // to retry.
   Poco::JSON::Object::Ptr post(vow::tx& tx, const std::string& path, const Poco::JSON::Object& body) const {
     Poco::Net::HTTPClientSession session(url_.getHost(), url_.getPort());
     session.setTimeout(Poco::Timespan(5, 0));
@@ -72,14 +73,14 @@ struct Order {
   std::int64_t pieces = 0;
   std::int64_t coins = 0;
   bool is_new = true;
-  std::string deliver_to{};  // empty: it is fetched
-  std::string courier{};     // once it is delivered
+  std::string deliver_to{};  // empty if the customer picks the order up
+  std::string courier{};     // set by the delivery saga
 
   [[nodiscard]] static Order of(const shop::Body& body) {
     return {.id = body.text("id"),
             .customer = body.text("customer"),
             .item = body.text("item"),
-            .pieces = body.count("pieces"),
+            .pieces = body.count("quantity"),
             .deliver_to = body.json().optValue<std::string>("deliver_to", "")};
   }
   [[nodiscard]] Poco::JSON::Object json() const {
@@ -87,8 +88,8 @@ struct Order {
     body.set("id", id);
     body.set("customer", customer);
     body.set("item", item);
-    body.set("pieces", pieces);
-    body.set("coins", coins);
+    body.set("quantity", pieces);
+    body.set("amount", coins);
     if (!courier.empty()) body.set("courier", courier);
     return body;
   }
@@ -104,7 +105,7 @@ class Orders {
         payments_(std::move(payments)),
         delivery_(std::move(delivery)),
         how_(std::move(how)) {
-    purchases_.saga_step("note-delivery", &Orders::note_delivery, &Orders::forget_delivery);
+    purchases_.saga_step("assign-courier", &Orders::note_delivery, &Orders::forget_delivery);
   }
 
   void post(shop::Request& request, shop::Response& response, const std::string&) {
@@ -132,19 +133,19 @@ class Orders {
   }
 
  private:
-  // The other services first: what they refuse need not be undone here.
+  // Calls the other services before writing, so that a rejection leaves nothing to roll back here.
   Order place(vow::tx& tx, Order order) {
     if (const auto before = find(*purchases_.in(tx), order.id)) return *before;
     Poco::JSON::Object taking;
     taking.set("item", order.item);
-    taking.set("pieces", order.pieces);
-    order.coins = inventory_.post(tx, "/takings", taking)->getValue<std::int64_t>("coins");
+    taking.set("quantity", order.pieces);
+    order.coins = inventory_.post(tx, "/allocations", taking)->getValue<std::int64_t>("amount");
     Poco::JSON::Object charge;
     charge.set("owner", order.customer);
-    charge.set("coins", order.coins);
+    charge.set("amount", order.coins);
     (void)payments_.post(tx, "/charges", charge);
     purchases_.in(tx)->change(
-        "INSERT INTO purchase(id, customer, item, pieces, coins) VALUES (?, ?, ?, ?, ?)",
+        "INSERT INTO purchase(id, customer, item, quantity, amount) VALUES (?, ?, ?, ?, ?)",
         {order.id, order.customer, order.item, order.pieces, order.coins});
     if (!order.deliver_to.empty()) {
       Poco::JSON::Object delivery;
@@ -158,11 +159,11 @@ class Orders {
 
   static void note_delivery(shop::Statements& db, const vow::branch_info& about, std::string&) {
     const auto input = Poco::JSON::Parser().parse(about.input).extract<Poco::JSON::Array::Ptr>();
-    if (input->getElement<std::string>(1) == "nowhere") throw vow::refused("there is no such address");
+    if (input->getElement<std::string>(1) == "nowhere") throw vow::refused("invalid delivery address");
     const std::string id = input->getElement<std::string>(0);
     if (db.change("UPDATE purchase SET courier = ? WHERE id = ?", {input->getElement<std::string>(2), id}) ==
         0)
-      throw std::runtime_error("there is no purchase " + id);
+      throw std::runtime_error("unknown order " + id);
   }
   static void forget_delivery(shop::Statements& db, const vow::branch_info& about, std::string&) {
     const auto input = Poco::JSON::Parser().parse(about.input).extract<Poco::JSON::Array::Ptr>();
@@ -171,7 +172,7 @@ class Orders {
 
   [[nodiscard]] static std::optional<Order> find(shop::Statements& in, const std::string& id) {
     const auto rows = in.ask(
-        "SELECT customer, item, pieces, coins, COALESCE(courier, '') FROM purchase WHERE id = ?", {id});
+        "SELECT customer, item, quantity, amount, COALESCE(courier, '') FROM purchase WHERE id = ?", {id});
     if (rows.empty()) return std::nullopt;
     return Order{id,    rows[0][0], rows[0][1], std::stoll(rows[0][2]), std::stoll(rows[0][3]),
                  false, "",         rows[0][4]};
@@ -190,7 +191,7 @@ class Orders {
   shop::Database& purchases_;
   const Service inventory_;
   const Service payments_;
-  const std::string delivery_;  // the saga
+  const std::string delivery_;  // saga definition
   const vow::run_options how_;
 };
 

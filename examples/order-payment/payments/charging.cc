@@ -9,7 +9,7 @@ namespace {
 
 void refuse(const std::string& owner, std::int64_t coins) {
   throw vow::poco::refusal(Poco::Net::HTTPResponse::HTTP_PAYMENT_REQUIRED,
-                           owner + " does not have " + std::to_string(coins) + " coins");
+                           owner + " has insufficient funds for a charge of " + std::to_string(coins) + " cents");
 }
 
 class ByTheDatabase final : public Charging {
@@ -17,7 +17,7 @@ class ByTheDatabase final : public Charging {
   explicit ByTheDatabase(Database& accounts) : accounts_(accounts) {}
   void charge(vow::tx& tx, const std::string& owner, std::int64_t coins) override {
     const std::size_t charged = accounts_.in(tx)->change(
-        "UPDATE account SET coins = coins - ? WHERE owner = ? AND coins >= ?", {coins, owner, coins});
+        "UPDATE account SET balance = balance - ? WHERE owner = ? AND balance >= ?", {coins, owner, coins});
     if (charged == 0) refuse(owner, coins);
   }
 
@@ -25,7 +25,7 @@ class ByTheDatabase final : public Charging {
   Database& accounts_;
 };
 
-// What travels from the attempt to its end: "6 ada".
+// The payload that the try step passes to confirm or cancel, serialized as "<amount> <owner>".
 struct Reservation {
   std::int64_t coins;
   std::string owner;
@@ -40,7 +40,7 @@ struct Reservation {
 void reserve(Statements& db, const vow::branch_info&, std::string& bytes) {
   const auto [coins, owner] = Reservation::of(bytes);
   const std::size_t reserved = db.change(
-      "UPDATE account SET coins = coins - ?, reserved = reserved + ? WHERE owner = ? AND coins >= ?",
+      "UPDATE account SET balance = balance - ?, reserved = reserved + ? WHERE owner = ? AND balance >= ?",
       {coins, coins, owner, coins});
   if (reserved == 0) refuse(owner, coins);
 }
@@ -50,7 +50,7 @@ void spend(Statements& db, const vow::branch_info&, std::string& bytes) {
 }
 void give_back(Statements& db, const vow::branch_info&, std::string& bytes) {
   const auto [coins, owner] = Reservation::of(bytes);
-  db.change("UPDATE account SET coins = coins + ?, reserved = reserved - ? WHERE owner = ?",
+  db.change("UPDATE account SET balance = balance + ?, reserved = reserved - ? WHERE owner = ?",
             {coins, coins, owner});
 }
 
@@ -70,7 +70,7 @@ class ByReservation final : public Charging {
 std::unique_ptr<Charging> charging_by(const std::string& mode, Database& accounts) {
   if (mode == "xa") return std::make_unique<ByTheDatabase>(accounts);
   if (mode == "reservations") return std::make_unique<ByReservation>(accounts);
-  throw std::invalid_argument("CHARGES is '" + mode + "', but there are xa and reservations");
+  throw std::invalid_argument("invalid CHARGES '" + mode + "': expected xa or reservations");
 }
 
 }  // namespace shop

@@ -1,8 +1,8 @@
-// How an account is charged within a transaction.
+// Two ways to charge an account within a transaction.
 //
-//   xa             by the database itself: the account is locked until the transaction ends
-//   reservations   in two steps (tcc): the coins are put aside at once, and spent or given back at the end.
-//                  Others may charge the same account meanwhile
+//   xa             a prepared database transaction: the account stays locked until the transaction finishes
+//   reservations   try-confirm-cancel: the amount is reserved immediately, then captured or released, so
+//                  other transactions can charge the account in the meantime
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@ namespace shop {
 class Charging {
  public:
   virtual ~Charging() = default;
-  // Throws vow::poco::refusal if the owner has less.
+  // Throws vow::poco::refusal if the balance is insufficient.
   virtual void charge(vow::tx& tx, const std::string& owner, std::int64_t coins) = 0;
 };
 

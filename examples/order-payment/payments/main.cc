@@ -1,11 +1,10 @@
-// The payments: how many coins each customer has.
+// The payments service: the account balance of each customer, in cents.
 //
-//   PUT /accounts/ada  {"coins": 100}                 how it is from now on
-//   GET /accounts/ada                                 how it is
-//   POST /charges      {"owner": "ada", "coins": 6}   charges them, as a part of the caller's transaction
+//   PUT /accounts/ada  {"balance": 100}                creates or replaces an account
+//   GET /accounts/ada                                  returns the account
+//   POST /charges      {"owner": "ada", "amount": 6}   charges the account in the caller's transaction
 //
-// Environment: LISTEN, DATABASE, VOW_ENDPOINTS, VOW_PROCESS; CHARGES, which is xa or reservations
-// (charging.h).
+// Environment: LISTEN, DATABASE, VOW_ENDPOINTS, VOW_PROCESS, CHARGES (see charger.h).
 #include <vow/client.h>
 #include <vow/poco.h>
 
@@ -20,7 +19,7 @@ namespace {
 using Poco::Net::HTTPResponse;
 
 constexpr const char* tables =
-    "CREATE TABLE IF NOT EXISTS account(owner VARCHAR(64) PRIMARY KEY, coins BIGINT NOT NULL, "
+    "CREATE TABLE IF NOT EXISTS account(owner VARCHAR(64) PRIMARY KEY, balance BIGINT NOT NULL, "
     "reserved BIGINT NOT NULL)";
 
 class Payments {
@@ -30,22 +29,22 @@ class Payments {
 
   void put(shop::Request& request, shop::Response& response, const std::string& owner) {
     const shop::Body body(request);
-    const std::int64_t coins = body.count("coins");
+    const std::int64_t coins = body.count("balance");
     client_.run("put-account", [&](vow::tx& tx) {
       const auto db = accounts_.in(tx);
       db->change("DELETE FROM account WHERE owner = ?", {owner});
-      db->change("INSERT INTO account(owner, coins, reserved) VALUES (?, ?, 0)", {owner, coins});
+      db->change("INSERT INTO account(owner, balance, reserved) VALUES (?, ?, 0)", {owner, coins});
     });
     shop::answer(response, HTTPResponse::HTTP_OK, body.json());
   }
 
   void get(shop::Request&, shop::Response& response, const std::string& owner) {
     const auto rows = client_.run("get-account", [&](vow::tx& tx) {
-      return accounts_.in(tx)->ask("SELECT coins, reserved FROM account WHERE owner = ?", {owner});
+      return accounts_.in(tx)->ask("SELECT balance, reserved FROM account WHERE owner = ?", {owner});
     });
     if (rows.empty()) return shop::answer(response, HTTPResponse::HTTP_NOT_FOUND);
     Poco::JSON::Object body;
-    body.set("coins", std::stoll(rows[0][0]));
+    body.set("balance", std::stoll(rows[0][0]));
     body.set("reserved", std::stoll(rows[0][1]));
     shop::answer(response, HTTPResponse::HTTP_OK, body);
   }
@@ -53,7 +52,7 @@ class Payments {
   void charge(shop::Request& request, shop::Response& response, const std::string&) {
     const shop::Body body(request);
     const std::string owner = body.text("owner");
-    const std::int64_t coins = body.count("coins");
+    const std::int64_t coins = body.count("amount");
     response.setContentType("application/json");
     vow::poco::serve(client_, "charge", request, response, [&](vow::tx& tx) {
       charging_.charge(tx, owner, coins);

@@ -1,8 +1,8 @@
-// The three services as they would be without Vow, in one program: each commits its own part at once, on
-// SQLite. They take care where one can: an order that is refused half-way gives back what it took. What they
-// cannot know is what happened when an answer is lost or a process dies; there, pieces and coins go missing.
+// The three services without Vow, for comparison. Each commits its own part immediately, on SQLite. They
+// compensate where they can: if the charge is declined, the stock is returned. But when a response is lost or
+// a process crashes, the caller cannot know what happened, and stock or money goes missing.
 //
-//   shop-without-vow inventory|payments|orders       with the routes and the environment of the real ones
+// Usage: shop-without-vow inventory|payments|orders (same routes and environment as the real services)
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -23,7 +23,7 @@ namespace {
 using Poco::Net::HTTPRequest;
 using Poco::Net::HTTPResponse;
 
-// Thread-safe: one statement at a time, each a transaction.
+// A SQLite database in autocommit mode. Thread-safe.
 class File {
  public:
   File(const std::string& url, const char* tables) {
@@ -37,13 +37,13 @@ class File {
   File(const File&) = delete;
   File& operator=(const File&) = delete;
 
-  // Returns how many rows it has changed. `texts` take the places of ?1, ?2, ...
+  // Binds `params` to ?1, ?2, ... and returns the number of affected rows.
   int change(const std::string& sql, const std::vector<std::string>& texts) {
     const std::lock_guard lock(mutex_);
     (void)ask_locked(sql, texts);
     return sqlite3_changes(on_);
   }
-  // The first column of the first row; empty: there is none.
+  // Returns the first column of the first row, or an empty string if there are no rows.
   std::string ask(const std::string& sql, const std::vector<std::string>& texts) {
     const std::lock_guard lock(mutex_);
     return ask_locked(sql, texts);
@@ -78,30 +78,30 @@ Poco::JSON::Object pair(const std::string& key, std::int64_t value) {
 
 void run_inventory(const std::string& database, const std::string& listen) {
   File items(database,
-             "CREATE TABLE IF NOT EXISTS item(name TEXT PRIMARY KEY, pieces INTEGER NOT NULL, coins INTEGER "
-             "NOT NULL)");
+             "CREATE TABLE IF NOT EXISTS item(name TEXT PRIMARY KEY, quantity INTEGER NOT NULL, "
+             "price_cents INTEGER NOT NULL)");
   shop::Routes routes;
   routes.add("PUT", "/items/", [&](auto& request, auto& response, const std::string& name) {
     const shop::Body body(request);
     items.change("INSERT OR REPLACE INTO item VALUES (?1, CAST(?2 AS INTEGER), CAST(?3 AS INTEGER))",
-                 {name, std::to_string(body.count("pieces")), std::to_string(body.count("coins"))});
+                 {name, std::to_string(body.count("quantity")), std::to_string(body.count("price_cents"))});
     shop::answer(response, HTTPResponse::HTTP_OK, body.json());
   });
-  routes.add("POST", "/takings", [&](auto& request, auto& response, const std::string&) {
+  routes.add("POST", "/allocations", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
-    const std::string pieces = std::to_string(body.count("pieces"));
+    const std::string pieces = std::to_string(body.count("quantity"));
     const bool is_taken =
-        items.change("UPDATE item SET pieces = pieces - ?1 WHERE name = ?2 AND pieces >= CAST(?1 AS INTEGER)",
+        items.change("UPDATE item SET quantity = quantity - ?1 WHERE name = ?2 AND quantity >= CAST(?1 AS INTEGER)",
                      {pieces, body.text("item")}) > 0;
     if (!is_taken) return shop::answer(response, HTTPResponse::HTTP_CONFLICT);
     const std::string coins =
-        items.ask("SELECT coins * ?1 FROM item WHERE name = ?2", {pieces, body.text("item")});
-    shop::answer(response, HTTPResponse::HTTP_OK, pair("coins", std::stoll(coins)));
+        items.ask("SELECT price_cents * ?1 FROM item WHERE name = ?2", {pieces, body.text("item")});
+    shop::answer(response, HTTPResponse::HTTP_OK, pair("amount", std::stoll(coins)));
   });
   routes.add("POST", "/returns", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
-    items.change("UPDATE item SET pieces = pieces + ?1 WHERE name = ?2",
-                 {std::to_string(body.count("pieces")), body.text("item")});
+    items.change("UPDATE item SET quantity = quantity + ?1 WHERE name = ?2",
+                 {std::to_string(body.count("quantity")), body.text("item")});
     shop::answer(response, HTTPResponse::HTTP_OK, body.json());
   });
   shop::serve_until_stopped("inventory", listen, routes);
@@ -110,25 +110,25 @@ void run_inventory(const std::string& database, const std::string& listen) {
 void run_payments(const std::string& database, const std::string& listen) {
   File accounts(
       database,
-      "CREATE TABLE IF NOT EXISTS account(owner TEXT PRIMARY KEY, coins INTEGER NOT NULL, reserved INTEGER "
+      "CREATE TABLE IF NOT EXISTS account(owner TEXT PRIMARY KEY, balance INTEGER NOT NULL, reserved INTEGER "
       "NOT NULL)");
   shop::Routes routes;
   routes.add("PUT", "/accounts/", [&](auto& request, auto& response, const std::string& owner) {
     const shop::Body body(request);
     accounts.change("INSERT OR REPLACE INTO account VALUES (?1, CAST(?2 AS INTEGER), 0)",
-                    {owner, std::to_string(body.count("coins"))});
+                    {owner, std::to_string(body.count("balance"))});
     shop::answer(response, HTTPResponse::HTTP_OK, body.json());
   });
   routes.add("GET", "/accounts/", [&](auto&, auto& response, const std::string& owner) {
-    const std::string coins = accounts.ask("SELECT coins FROM account WHERE owner = ?1", {owner});
-    shop::answer(response, HTTPResponse::HTTP_OK, pair("coins", std::stoll(coins)));
+    const std::string coins = accounts.ask("SELECT balance FROM account WHERE owner = ?1", {owner});
+    shop::answer(response, HTTPResponse::HTTP_OK, pair("balance", std::stoll(coins)));
   });
   routes.add("POST", "/charges", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
     const bool is_charged =
         accounts.change(
-            "UPDATE account SET coins = coins - ?1 WHERE owner = ?2 AND coins >= CAST(?1 AS INTEGER)",
-            {std::to_string(body.count("coins")), body.text("owner")}) > 0;
+            "UPDATE account SET balance = balance - ?1 WHERE owner = ?2 AND balance >= CAST(?1 AS INTEGER)",
+            {std::to_string(body.count("amount")), body.text("owner")}) > 0;
     shop::answer(response, is_charged ? HTTPResponse::HTTP_OK : HTTPResponse::HTTP_PAYMENT_REQUIRED,
                  body.json());
   });
@@ -161,14 +161,14 @@ void run_orders(const std::string& database, const std::string& listen) {
   File purchases(
       database,
       "CREATE TABLE IF NOT EXISTS purchase(id TEXT PRIMARY KEY, customer TEXT NOT NULL, item TEXT NOT NULL, "
-      "pieces INTEGER NOT NULL, coins INTEGER NOT NULL)");
+      "quantity INTEGER NOT NULL, amount INTEGER NOT NULL)");
   shop::Routes routes;
   routes.add("POST", "/orders", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
     const std::string id = body.text("id");
     if (!purchases.ask("SELECT id FROM purchase WHERE id = ?1", {id}).empty())
       return shop::answer(response, HTTPResponse::HTTP_OK, body.json());
-    const Answer taken = post(inventory, "/takings", body.json());
+    const Answer taken = post(inventory, "/allocations", body.json());
     if (taken.status != HTTPResponse::HTTP_OK) return shop::answer(response, taken.status);
     auto charge = *Poco::JSON::Parser().parse(taken.body).template extract<Poco::JSON::Object::Ptr>();
     charge.set("owner", body.text("customer"));
@@ -178,8 +178,8 @@ void run_orders(const std::string& database, const std::string& listen) {
       return shop::answer(response, charged.status);
     }
     purchases.change("INSERT INTO purchase VALUES (?1, ?2, ?3, CAST(?4 AS INTEGER), CAST(?5 AS INTEGER))",
-                     {id, body.text("customer"), body.text("item"), std::to_string(body.count("pieces")),
-                      charge.get("coins").toString()});
+                     {id, body.text("customer"), body.text("item"), std::to_string(body.count("quantity")),
+                      charge.get("amount").toString()});
     shop::answer(response, HTTPResponse::HTTP_CREATED, body.json());
   });
   shop::serve_until_stopped("orders", listen, routes);
@@ -195,6 +195,6 @@ int main(int count, char** arguments) {
     if (role == "inventory") return run_inventory(database, listen);
     if (role == "payments") return run_payments(database, listen);
     if (role == "orders") return run_orders(database, listen);
-    throw std::invalid_argument("shop-without-vow inventory|payments|orders");
+    throw std::invalid_argument("usage: shop-without-vow inventory|payments|orders");
   });
 }

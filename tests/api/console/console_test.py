@@ -357,18 +357,18 @@ class Demo(unittest.TestCase):
         demo = start(
             "build/release/tests/demo/demo",
             "--watch",
-            "--folder",
+            "--dir",
             os.path.abspath("build/console/demo"),
             stdout=subprocess.PIPE,
         )
         self.addCleanup(demo.kill)
-        page.driver.get(next(found[1] for line in demo.stdout if (found := re.search(r"buttons: (\S+)", line))))
-        booked = lambda: int(page.text("#booked") or 0)
+        page.driver.get(next(found[1] for line in demo.stdout if (found := re.search(r"control panel: (\S+)", line))))
+        booked = lambda: int(page.text("#placed") or 0)
         until(lambda: booked() > 10, page.text)
         page.click("Kill", beside="payments")
         page.sees("No process serves payments-db")
         page.inspect("demo")
-        page.click("Kill", beside="leads")
+        page.click("Kill", beside="leader")
         page.click("Start", beside="payments")
         before = booked()
         until(lambda: booked() > before + 10, page.text)

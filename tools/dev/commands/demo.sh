@@ -54,9 +54,9 @@ build release demo || die "cannot build the demo; see the errors above"
 rm -rf .demo
 demo=build/release/tests/demo/demo
 if [ -n "$runs" ]; then
-  tests/demo/in_a_row "$runs" "$demo" "$PWD/.demo" "${arguments[@]}" || die "the demo failed; the failed run is in .demo"
+  tests/demo/repeat "$runs" "$demo" "$PWD/.demo" "${arguments[@]}" || die "the demo failed; the failed run is in .demo"
   report_success "the demo passed $runs times" "./dev demo"
   exit 0
 fi
-"$demo" --folder "$PWD/.demo" "${arguments[@]}" || die "the demo failed; its logs are in .demo"
+"$demo" --dir "$PWD/.demo" "${arguments[@]}" || die "the demo failed; its logs are in .demo"
 report_success "the demo passed" "./dev demo --watch to inject failures yourself, or ./dev demo --without-vow to compare"
