@@ -1,22 +1,22 @@
 add_executable(bench_log_append log_append.cc counting_vfs.cc)
 target_link_libraries(bench_log_append PRIVATE vow_storage)
 
-# Calls as fast as they are answered.
+# Closed-loop RPC clients.
 add_library(vow_bench_calls STATIC calls.cc)
 target_link_libraries(vow_bench_calls PUBLIC vow_rpc_client)
 
 add_executable(bench_trivial_call trivial_call.cc bare_echo.cc)
 target_link_libraries(bench_trivial_call PRIVATE vow_thrift_api vow_bench_calls event_pthreads)
 
-# Cells of real nodes, and what calls them.
-add_library(vow_bench_cells STATIC commit_load.cc)
-target_link_libraries(vow_bench_cells PUBLIC vow_in_process_cluster vow_bench_calls)
+# In-process clusters and transaction load.
+add_library(vow_bench_load STATIC commit_load.cc)
+target_link_libraries(vow_bench_load PUBLIC vow_in_process_cluster vow_bench_calls)
 
 add_executable(bench_decide decide.cc)
-target_link_libraries(bench_decide PRIVATE vow_bench_cells)
+target_link_libraries(bench_decide PRIVATE vow_bench_load)
 
 add_library(vow_bench_processes STATIC processes.cc)
-target_link_libraries(vow_bench_processes PUBLIC vow_bench_cells)
+target_link_libraries(vow_bench_processes PUBLIC vow_bench_load)
 target_compile_definitions(vow_bench_processes PRIVATE VOW_BINARY="$<TARGET_FILE:vow>")
 add_dependencies(vow_bench_processes vow)
 
@@ -30,25 +30,25 @@ add_executable(bench_hostile hostile.cc)
 target_link_libraries(bench_hostile PRIVATE vow_bench_processes vow_peers)
 
 add_executable(bench_decide3 decide3.cc)
-target_link_libraries(bench_decide3 PRIVATE vow_bench_cells)
+target_link_libraries(bench_decide3 PRIVATE vow_bench_load)
 
 add_executable(bench_growth growth.cc)
-target_link_libraries(bench_growth PRIVATE vow_bench_cells)
+target_link_libraries(bench_growth PRIVATE vow_bench_load)
 
 add_executable(bench_sagas sagas.cc)
-target_link_libraries(bench_sagas PRIVATE vow_bench_cells)
+target_link_libraries(bench_sagas PRIVATE vow_bench_load)
 
 add_executable(bench_delivery delivery.cc)
 target_link_libraries(bench_delivery PRIVATE vow_delivery)
 
-# Many clients on few rows.
+# Row contention.
 foreach(name rows deadlocks)
   add_executable(bench_${name} ${name}.cc)
   target_link_libraries(bench_${name} PRIVATE vow_in_process_cluster vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite
     vow_postgres_server vow_mysql_server)
 endforeach()
 
-# A leader killed under load loses nothing: short enough for the tests.
+# A short run doubles as a test that killing the leader under load loses no commit.
 add_test(NAME failover COMMAND bench_failover --kills 3 --dir ${CMAKE_CURRENT_BINARY_DIR})
 set_tests_properties(failover PROPERTIES LABELS slow TIMEOUT 300)
 

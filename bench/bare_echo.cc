@@ -40,7 +40,7 @@ bufferevent* make_bufferevent(event_base* base, net::Socket socket, bufferevent_
   return events;
 }
 
-// Takes the next frame off the input; empty: it is not whole yet.
+// Moves the next frame from `input` to `frame` and returns its size, or 0 if the frame is incomplete.
 std::size_t take_frame(evbuffer* input, std::string& frame) {
   std::uint32_t size = 0;
   if (evbuffer_copyout(input, &size, sizeof size) < static_cast<ev_ssize_t>(sizeof size)) return 0;
@@ -63,7 +63,7 @@ void echo(bufferevent* events, void*) {
 EchoThread::EchoThread() {
   evthread_use_pthreads();
   base_ = event_base_new();
-  VOW_CHECK(base_ != nullptr, "no event loop to be had");
+  VOW_CHECK(base_ != nullptr, "cannot create an event loop");
   thread_ = std::thread([this] { event_base_loop(base_, EVLOOP_NO_EXIT_ON_EMPTY); });
 }
 
@@ -90,7 +90,7 @@ EchoServer::EchoServer(std::size_t threads) {
   VOW_CHECK(listening.ok(), "{}", listening.error());
   listener_ = std::move(*listening);
   for (std::size_t i = 0; i < threads; ++i) threads_.push_back(std::make_unique<EchoThread>());
-  ::fcntl(listener_.get(), F_SETFL, 0);  // the accepting thread waits in it
+  ::fcntl(listener_.get(), F_SETFL, 0);  // the accept thread blocks on it
   accepting_ = std::thread([this] {
     for (std::size_t next = 0;; ++next) {
       const auto accepted =
@@ -155,7 +155,7 @@ void EchoClient::call() {
   std::array<char, 4096> buffer{};
   for (std::size_t got = 0; got < frame_.size();) {
     const ssize_t more = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
-    VOW_CHECK(more > 0, "the echo is gone");
+    VOW_CHECK(more > 0, "the echo server closed the connection");
     got += static_cast<std::size_t>(more);
   }
 }

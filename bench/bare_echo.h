@@ -1,4 +1,4 @@
-// Frames, a length and that many bytes, echoed over loopback by plain libevent: what calls are held against.
+// A plain libevent echo server and clients for length-prefixed frames: the baseline for RPC benchmarks.
 #pragma once
 
 #include <atomic>
@@ -17,14 +17,14 @@
 
 namespace vow::bench {
 
-// One event loop in a thread of its own.
+// An event loop on a dedicated thread.
 class EchoThread {
  public:
   EchoThread();
   ~EchoThread();
   EchoThread(const EchoThread&) = delete;
   EchoThread& operator=(const EchoThread&) = delete;
-  // Runs on the thread, soon.
+  // Schedules `task` on the loop's thread.
   void post(std::function<void(event_base*)> task);
 
  private:
@@ -32,7 +32,7 @@ class EchoThread {
   std::thread thread_;
 };
 
-// Sends each frame back as it came.
+// A server that echoes every frame.
 class EchoServer {
  public:
   explicit EchoServer(std::size_t threads);
@@ -45,12 +45,12 @@ class EchoServer {
   std::thread accepting_;
 };
 
-// Keeps a number of frames on their way in one connection.
+// A client that keeps a fixed number of frames in flight on one connection.
 class EchoPipeline {
  public:
   EchoPipeline(std::uint16_t port, std::string frame);
   void start(std::size_t in_flight, std::function<void()> answered);
-  // Returns when none is on its way any more.
+  // Waits until no frames are in flight.
   void stop();
 
  private:
@@ -64,7 +64,7 @@ class EchoPipeline {
   EchoThread thread_;
 };
 
-// One frame after another, on a blocking socket.
+// A blocking client that sends one frame at a time.
 class EchoClient {
  public:
   EchoClient(std::uint16_t port, std::string frame);

@@ -1,5 +1,4 @@
-// Clients that call as fast as they are answered, and count. Every benchmark makes its calls with these, so
-// that what it compares differs in the call alone.
+// Closed-loop RPC clients. The benchmarks share them, so that the compared loads differ only in the call.
 #pragma once
 
 #include <atomic>
@@ -17,11 +16,11 @@ namespace vow::bench {
 
 inline constexpr std::chrono::milliseconds call_timeout{30'000};
 
-// What several threads count, each in a cache line of its own.
+// A counter with one cache line per thread.
 class Count {
  public:
   explicit Count(std::size_t threads) : counters_(threads) {}
-  // On the thread of that number alone.
+  // Must be called only by the thread with this index.
   void add_one(std::size_t thread) {
     std::atomic<std::uint64_t>& value = counters_[thread].value;
     value.store(value.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
@@ -39,15 +38,15 @@ class Count {
   std::vector<Counter> counters_;
 };
 
-// A few connections with many calls on their way in each, none batched: each answer makes the next call.
+// Keeps many unbatched calls in flight on each of a few connections. Each response triggers the next call.
 class PipelinedCalls {
  public:
   struct Lane;
-  // Makes one call, and tells the lane when it is answered.
+  // Starts one call, which must invoke Lane::on_response() when it completes.
   using StartCall = std::function<void(Lane&)>;
   PipelinedCalls(std::uint16_t port, std::size_t connections, std::size_t in_flight, StartCall start_call);
   ~PipelinedCalls();
-  // Calls that ask for nothing.
+  // Returns a StartCall that sends no-op requests.
   static StartCall ping();
   [[nodiscard]] Load load();
 
@@ -72,7 +71,7 @@ struct PipelinedCalls::Lane {
   std::atomic<std::size_t> left{0};
 };
 
-// Threads that each repeat one thing.
+// Runs each operation in a loop on its own thread.
 class Synchronous {
  public:
   explicit Synchronous(std::vector<std::function<void()>> repeated)

@@ -22,7 +22,7 @@ T must(rpc::CallResult<T> result, const char* what) {
 
 void must_be(const wire::Answer& answer, wire::Verdict::type verdict, const char* what) {
   if (answer.verdict != verdict) {
-    stop(std::string(what) + " was answered with verdict " +
+    stop(std::string(what) + " returned unexpected verdict " +
          std::to_string(static_cast<int>(answer.verdict)) + ", reason " + std::to_string(answer.reason));
   }
 }
@@ -69,8 +69,6 @@ wire::SessionOpened open_session(rpc::Client& client) {
   request.process = "bench";
   return must(client.open_session(request, call_timeout), "opening a session");
 }
-
-// --- participants
 
 Participant::Participant(std::uint16_t port, std::size_t branches, std::vector<std::string> steps)
     : reactor_("vow-bench-part"), channel_(reactor_, {.port = port}), client_(channel_) {
@@ -125,8 +123,6 @@ void Participant::report(const wire::Polled& polled) {
   });
 }
 
-// --- xids
-
 Minter::Minter(wire::SessionOpened opened) : opened_(std::move(opened)), opened_at_(Clock::now()) {}
 
 std::string Minter::next(std::int32_t timeout_s) {
@@ -149,8 +145,6 @@ double Latencies::quantile(double share) {
   return all_[static_cast<std::size_t>(at)];
 }
 
-// --- pipelined
-
 struct PipelinedCommits::Lane {
   explicit Lane(std::uint16_t port)
       : reactor("vow-bench-init"),
@@ -160,12 +154,12 @@ struct PipelinedCommits::Lane {
   rpc::Reactor reactor;
   rpc::Channel channel;
   rpc::Client client;
-  Minter minter;  // on the reactor
+  Minter minter;  // reactor thread only
   std::atomic<std::size_t> in_flight{0};
   std::atomic<std::uint64_t> committed{0};
   std::atomic<std::uint64_t> rolled_back{0};
   std::uint64_t begun = 0;
-  Latencies latencies;  // on the reactor
+  Latencies latencies;  // reactor thread only
 };
 
 struct PipelinedCommits::Flight {
@@ -282,8 +276,6 @@ Latencies PipelinedCommits::at_rate(double per_second, std::chrono::milliseconds
   }
   return all;
 }
-
-// --- synchronous
 
 struct SynchronousCommit::Parts {
   explicit Parts(std::uint16_t port)

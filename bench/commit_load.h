@@ -1,7 +1,7 @@
-// Initiators and participants without databases: they vote, commit and confirm as fast as they are answered.
+// Closed-loop initiators and participants without databases.
 //
-// A transaction is its branches' votes, all at once, and then its commit: each a call of its own. What
-// participants are told to do comes by long polls, and what they have done goes back in the same batches.
+// A transaction sends the votes of all branches concurrently and then its commit, each as a separate call.
+// Participants fetch commands by long polling and report the results in the same batches.
 #pragma once
 
 #include <atomic>
@@ -23,17 +23,17 @@ namespace vow::bench {
 
 struct Shape {
   std::size_t branches = 2;
-  std::uint32_t abort_percent = 0;    // of transactions that are rolled back instead
-  std::int32_t wait_finished_ms = 0;  // 0: commit is answered at the decision
+  std::uint32_t abort_percent = 0;    // share of transactions to roll back
+  std::int32_t wait_finished_ms = 0;  // 0 to respond as soon as the decision is durable
   std::int32_t timeout_s = 10;
-  std::size_t first_resource = 0;  // branch n is of resource "r<first_resource + n>"
+  std::size_t first_resource = 0;  // branch n uses resource "r<first_resource + n>"
 };
 
-// A process that serves resources: "r0" to "r<branches - 1>"; and steps of sagas.
+// A participant that serves the resources "r0" to "r<branches - 1>" and the given saga steps.
 class Participant {
  public:
   Participant(std::uint16_t port, std::size_t branches, std::vector<std::string> steps = {});
-  // Waits until what was polled is reported.
+  // Waits until all polled commands have been reported.
   ~Participant();
   [[nodiscard]] std::int64_t session() const { return opened_.session; }
   [[nodiscard]] std::uint64_t confirmed() const { return confirmed_.load(std::memory_order_relaxed); }
@@ -51,10 +51,10 @@ class Participant {
   std::atomic<bool> idle_{false};
 };
 
-// For a client that only begins transactions.
+// Opens a session that serves no resources.
 [[nodiscard]] wire::SessionOpened open_session(rpc::Client& client);
 
-// Xids of one session.
+// Generates xids for one session.
 class Minter {
  public:
   explicit Minter(wire::SessionOpened opened);
@@ -67,12 +67,12 @@ class Minter {
   std::uint32_t sequence_ = 0;
 };
 
-// How long things took, in microseconds.
+// Latency samples, in microseconds.
 class Latencies {
  public:
   void add(double us) { all_.push_back(static_cast<float>(us)); }
   void merge(const Latencies& other) { all_.insert(all_.end(), other.all_.begin(), other.all_.end()); }
-  // `share` 0.99: what 99 of 100 did not exceed.
+  // Returns the quantile `q` (0.99 for p99), or 0 if there are no samples.
   [[nodiscard]] double quantile(double share);
   [[nodiscard]] std::size_t size() const { return all_.size(); }
 
@@ -86,7 +86,7 @@ struct Ended {
   [[nodiscard]] std::uint64_t all() const { return committed + rolled_back; }
 };
 
-// Many transactions at once in each of a few connections.
+// Keeps many transactions in flight on each of a few connections.
 class PipelinedCommits {
  public:
   PipelinedCommits(std::uint16_t port, const Shape& shape, std::size_t connections, std::size_t in_flight,
@@ -94,11 +94,11 @@ class PipelinedCommits {
   ~PipelinedCommits();
 
   void start();
-  // Returns when no transaction is on its way any more.
+  // Waits until no transactions are in flight.
   void stop();
   [[nodiscard]] Ended ended() const;
   [[nodiscard]] Load load();
-  // One each `interval` in all, whatever came of those before, for so long; timed from when each was due.
+  // Runs an open loop at a fixed rate. Latency is measured from each transaction's scheduled start.
   [[nodiscard]] Latencies at_rate(double per_second, std::chrono::milliseconds length);
 
  private:
@@ -116,13 +116,13 @@ class PipelinedCommits {
   std::vector<std::unique_ptr<Lane>> lanes_;
 };
 
-// One transaction, call after call. For one thread.
+// A blocking client that runs one transaction at a time. Not thread-safe.
 class SynchronousCommit {
  public:
   SynchronousCommit(std::uint16_t port, const Shape& shape, std::int64_t voter);
   ~SynchronousCommit();
   void ping();
-  // Returns how long its commit took, in microseconds.
+  // Runs a transaction and returns the latency of its commit call, in microseconds.
   double commit();
 
  private:

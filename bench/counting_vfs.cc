@@ -14,7 +14,7 @@ SyncCounts counts;
 
 enum class Since : std::uint8_t { nothing_written, header_written, frames_written };
 
-// SQLite allots szOsFile bytes for it; the inner file follows it there.
+// SQLite allocates szOsFile bytes per file. The wrapped file is stored directly after this struct.
 struct CountedFile {
   sqlite3_file base{};
   bool is_wal = false;
@@ -92,7 +92,7 @@ void register_counting_vfs() {
   vfs.szOsFile += static_cast<int>(sizeof(CountedFile));
   vfs.xOpen = open;
   const int code = sqlite3_vfs_register(&vfs, 0);
-  VOW_CHECK(code == SQLITE_OK, "the VFS was not registered: code {}", code);
+  VOW_CHECK(code == SQLITE_OK, "cannot register the VFS: code {}", code);
 }
 
 SyncCounts sync_counts() { return counts; }

@@ -1,4 +1,4 @@
-// A VFS in front of SQLite's own that counts the syncs, told apart by what they are for.
+// A SQLite VFS wrapper that counts syncs by purpose.
 #pragma once
 
 #include <cstdint>
@@ -6,9 +6,9 @@
 namespace vow::bench {
 
 struct SyncCounts {
-  std::uint64_t commits = 0;      // of the write-ahead log, after frames were written
-  std::uint64_t headers = 0;      // of the write-ahead log, after its header was rewritten
-  std::uint64_t checkpoints = 0;  // of the database, and of the write-ahead log before it is copied
+  std::uint64_t commits = 0;      // WAL syncs after frames were written
+  std::uint64_t headers = 0;      // WAL syncs after the header was rewritten
+  std::uint64_t checkpoints = 0;  // database syncs, and WAL syncs before a checkpoint
 
   [[nodiscard]] std::uint64_t all() const { return commits + headers + checkpoints; }
   SyncCounts operator-(const SyncCounts& other) const {

@@ -1,4 +1,4 @@
-// Clients that do the same work as fast as they can, and what each of them gets.
+// Runs the same transaction from many concurrent clients and summarizes throughput, latency and fairness.
 #pragma once
 
 #include <algorithm>
@@ -18,16 +18,16 @@ namespace vow::bench {
 using Clock = std::chrono::steady_clock;
 
 struct Seen {
-  std::vector<double> milliseconds;  // of each transaction, until it was committed
-  std::uint64_t runs = 0;            // of its function
+  std::vector<double> milliseconds;  // latency of each committed transaction
+  std::uint64_t runs = 0;            // executions of the transaction function, including retries
 };
 
 struct Summary {
   double per_second = 0;
-  double slowest = 0;  // the commits of the client with the fewest, as a part of the median client's
+  double slowest = 0;  // commits of the slowest client, relative to the median client
   double median_ms = 0;
   double p99_ms = 0;
-  double runs = 0;  // for each commit
+  double runs = 0;  // executions per commit
 };
 
 inline Summary summary_of(const std::vector<Seen>& clients, double seconds) {
@@ -39,7 +39,7 @@ inline Summary summary_of(const std::vector<Seen>& clients, double seconds) {
     all.insert(all.end(), one.milliseconds.begin(), one.milliseconds.end());
     runs += static_cast<double>(one.runs);
   }
-  if (all.empty()) stop("nobody committed anything");
+  if (all.empty()) stop("no transaction committed");
   std::sort(all.begin(), all.end());
   const auto committed = static_cast<double>(all.size());
   return {committed / seconds,
@@ -47,7 +47,7 @@ inline Summary summary_of(const std::vector<Seen>& clients, double seconds) {
           all[all.size() * 99 / 100], runs / committed};
 }
 
-// `work` gets the number of its client.
+// Runs `work` in a loop on `clients` threads. `work` receives the index of its thread.
 inline Summary crowd(client& of, std::size_t clients, double seconds,
                      const std::function<void(tx&, std::size_t)>& work) {
   std::vector<Seen> seen(clients);
@@ -60,7 +60,7 @@ inline Summary crowd(client& of, std::size_t clients, double seconds,
       threads.emplace_back([&, nth] {
         while (Clock::now() < end) {
           const auto from = Clock::now();
-          of.run("want", [&](tx& in) {
+          of.run("contend", [&](tx& in) {
             ++seen[nth].runs;
             work(in, nth);
           });

@@ -1,5 +1,5 @@
-// Transactions that each change the same row in two databases: what it costs if half of them take the databases in the
-// other order, so that they wait for each other.
+// Measures the cost of cross-database deadlocks. Each transaction updates the same row in two databases,
+// either all in the same order or half of them in the opposite order.
 #include <functional>
 #include <string>
 #include <vector>
@@ -49,19 +49,18 @@ std::string measure(const std::string& name, const Flags& flags,
     std::vector<double> slower;
     Summary same;
     Summary crossed;
-    for (std::size_t i = 0; i < flags.count("turns"); ++i) {
+    for (std::size_t i = 0; i < flags.count("rounds"); ++i) {
       same = turn(false);
       crossed = turn(true);
       throughput.push_back(crossed.per_second / same.per_second);
       slower.push_back(crossed.p99_ms / same.p99_ms);
     }
     fmt::print(
-        "{:<8} {:>3} rows: {:>5.0f} commits/s and {:>4.0f} ms p99 in one order; {:>5.0f} and {:>4.0f} in "
-        "two, with "
-        "{:.2f} runs each; {:.2f} of the throughput, {:.1f} times the p99\n",
+        "{:<8} {:>3} rows: same order {:>5.0f} commits/s, p99 {:>4.0f} ms; mixed order {:>5.0f} commits/s, "
+        "p99 {:>4.0f} ms, {:.2f} attempts per commit; throughput ratio {:.2f}, p99 ratio {:.1f}\n",
         name, rows, same.per_second, same.p99_ms, crossed.per_second, crossed.p99_ms, crossed.runs,
         median(throughput), median(slower));
-    json += fmt::format(R"({}"{}":{{"throughput_ratio":{:.2f},"p99_ratio":{:.1f},"runs":{:.2f}}})",
+    json += fmt::format(R"({}"{}":{{"throughput_ratio":{:.2f},"p99_ratio":{:.1f},"attempts":{:.2f}}})",
                         json.empty() ? "" : ",", rows, median(throughput), median(slower), crossed.runs);
   }
   return fmt::format(R"("{}":{{{}}})", name, json);
@@ -72,7 +71,7 @@ std::string measure(const std::string& name, const Flags& flags,
 
 int main(int count, char** arguments) {
   using namespace vow;
-  const bench::Flags flags(count, arguments, {{"clients", "16"}, {"seconds", "5"}, {"turns", "3"}});
+  const bench::Flags flags(count, arguments, {{"clients", "16"}, {"seconds", "5"}, {"rounds", "3"}});
   const testing::TemporaryDirectory directory(testing::TemporaryDirectory::In::memory);
   testing::CellInProcess cell(1, directory.path());
   std::string all = bench::measure<sdk::InPostgres>("postgres", flags, cell.addresses());

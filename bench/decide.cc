@@ -1,8 +1,9 @@
-// How many transactions does one durable node decide, and how long does each take?
+// Measures the transaction throughput and latency of one durable node.
 //
-// Without databases: participants confirm at once. Server, initiators and participants share this machine.
-// What counts is the ratio to a call that does nothing, made by the same client in turns within the same run:
-// a transaction of two branches is three calls, so with no other cost the ratio would be 1.
+// There are no databases: participants confirm immediately. The server and all clients share this machine.
+// The main result is the ratio to no-op calls by the same client, measured alternately. A two-branch
+// transaction takes three calls, so the ratio is scaled to be 1 if a transaction cost nothing beyond its
+// calls.
 #include <optional>
 #include <string_view>
 
@@ -27,8 +28,8 @@ using Clock = std::chrono::steady_clock;
 struct Options {
   double seconds;
   std::size_t connections;
-  std::size_t calls_in_flight;  // in each connection
-  std::size_t clients;          // synchronous ones
+  std::size_t calls_in_flight;  // per connection
+  std::size_t clients;          // synchronous clients
   std::string dir;
   std::string json;
 };
@@ -50,7 +51,7 @@ double cpu_seconds() {
   return of(usage.ru_utime) + of(usage.ru_stime);
 }
 
-// Threads with a connection each, one call after another.
+// Blocking clients, each with its own connection.
 class SynchronousClients {
  public:
   SynchronousClients(std::uint16_t port, std::size_t clients, std::int64_t voter) {
@@ -72,13 +73,13 @@ class SynchronousClients {
   std::vector<std::unique_ptr<SynchronousCommit>> clients_;
 };
 
-// A file of its own, written before: what one page costs to be made durable again.
+// A preallocated file for measuring the cost of overwriting and syncing one page.
 class SyncedFile {
  public:
   explicit SyncedFile(const std::string& dir) {
     const std::string name = fmt::format("{}/vow-bench-sync-{}", dir, ::getpid());
     file_ = ::open(name.c_str(), O_CREAT | O_RDWR, 0600);
-    if (file_ < 0) stop("no file can be made in " + dir);
+    if (file_ < 0) stop("cannot create a file in " + dir);
     ::unlink(name.c_str());
     for (int i = 0; i < 20; ++i) (void)sync_us();
   }
@@ -99,8 +100,7 @@ class SyncedFile {
   const std::string page_ = std::string(4096, 'x');
 };
 
-// One transaction at a time: how its commit compares with the least that it needs, one round trip and one
-// sync.
+// Compares the latency of a commit on an idle node with its lower bound: one round trip plus one sync.
 Comparison unloaded(std::uint16_t port, std::int64_t voter, SyncedFile& file) {
   SynchronousCommit client(port, {}, voter);
   std::vector<double> ours;
@@ -134,7 +134,7 @@ void run(const Options& options) {
   const std::size_t in_flight = std::max<std::size_t>(1, options.calls_in_flight / 2);
   const auto turn = std::chrono::milliseconds(static_cast<std::int64_t>(options.seconds * 1000 / 44));
 
-  fmt::print("{:<34}{:>12}{:>14}{:>9}\n", "", "per second", "compared to", "ratio");
+  fmt::print("{:<34}{:>12}{:>14}{:>9}\n", "", "per second", "baseline", "ratio");
   PipelinedCalls pings(port, options.connections, options.calls_in_flight, PipelinedCalls::ping());
   PipelinedCommits commits(port, {}, options.connections, in_flight, participant->session());
   const CellInProcess::Figures before = cell.figures();
@@ -142,10 +142,10 @@ void run(const Options& options) {
   const Comparison peak = compare(commits.load(), pings.load(), 9, turn);
   const CellInProcess::Figures after = cell.figures();
   const auto transactions = static_cast<double>(commits.ended().all() - ended_before.all());
-  print("commit of 2, against trivial calls", peak);
+  print("2-branch commits vs. no-op calls", peak);
   const double ratio = peak.ratio * 3;
 
-  // What a transaction costs, while nothing else runs.
+  // Measure the cost per transaction with no other load.
   const CellInProcess::Figures peak_before = cell.figures();
   const double peak_cpu_before = cpu_seconds();
   const std::uint64_t peak_done_before = commits.ended().all();
@@ -160,9 +160,8 @@ void run(const Options& options) {
   const double syncs = static_cast<double>(peak_after.log_syncs - peak_before.log_syncs) / peak_done;
   const double bytes = static_cast<double>(peak_after.record_bytes - peak_before.record_bytes) / peak_done;
   fmt::print(
-      "records {:.3f}, syncs {:.4f}, bytes {:.0f}, processor {:.1f} us a transaction; {} decisions not "
-      "finished at "
-      "the end\n",
+      "per transaction: {:.3f} records, {:.4f} syncs, {:.0f} bytes, {:.1f} us CPU; "
+      "{} decisions unfinished at the end\n",
       records, syncs, bytes, cpu_us, while_running.unfinished);
 
   std::string shapes;
@@ -181,12 +180,12 @@ void run(const Options& options) {
 
   PipelinedCommits open_loop(port, {}, options.connections, in_flight, participant->session());
   Latencies latencies = open_loop.at_rate(peak.one / 2, turn * 5);
-  fmt::print("at half the peak, from the intended start: p50 {:.0f} us, p99 {:.0f} us, p99.9 {:.0f} us\n",
+  fmt::print("latency at half the peak load: p50 {:.0f} us, p99 {:.0f} us, p99.9 {:.0f} us\n",
              latencies.quantile(0.5), latencies.quantile(0.99), latencies.quantile(0.999));
 
   SyncedFile file(options.dir);
   const Comparison alone = unloaded(port, participant->session(), file);
-  print("one commit alone (us), round trip + sync", alone);
+  print("idle commit vs. RTT + sync (us)", alone);
 
   const SynchronousClients clients(port, options.clients, participant->session());
   Synchronous sync_commits(clients.commits());
@@ -200,7 +199,7 @@ void run(const Options& options) {
       "\"fsyncs_per_tx\":{:.5f},\"records_per_tx\":{:.4f},\"bytes_per_tx\":{:.1f},\"cpu_us_per_tx\":{:.2f},"
       "\"null_rpc_per_s\":{:.0f},\"fsync_per_s\":{:.0f},\"ratio\":{:.4f},\"sync_ratio\":{:.4f},\"unloaded_"
       "us\":{:.0f},"
-      "\"unloaded_ratio\":{:.3f},\"finished_of_committed\":{:.4f},\"shapes\":[{}]}}",
+      "\"unloaded_ratio\":{:.3f},\"finished_ratio\":{:.4f},\"shapes\":[{}]}}",
       peak.one, latencies.quantile(0.5), latencies.quantile(0.99), latencies.quantile(0.999), syncs, records,
       bytes, cpu_us, peak.other, 1e6 / file.sync_us(), ratio, sync.ratio * 3, alone.one, alone.ratio,
       static_cast<double>(after.finished - before.finished) / transactions, shapes);

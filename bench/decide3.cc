@@ -1,5 +1,5 @@
-// What does replication to three nodes cost? The same transactions on a cell of three and on a cell of one,
-// in turns, all nodes on the same cores.
+// Measures the cost of replication: the same load on a three-node and a one-node cluster, alternately, with
+// all nodes on the same cores.
 #include <fmt/format.h>
 
 #include "bench/commit_load.h"
@@ -15,7 +15,7 @@ using testing::CellInProcess;
 struct Options {
   double seconds;
   std::size_t connections;
-  std::size_t calls_in_flight;  // in each connection
+  std::size_t calls_in_flight;  // per connection
   std::string dir;
   std::string json;
 };
@@ -27,7 +27,7 @@ Options parse(int count, char** arguments) {
           flags.text("json")};
 }
 
-// A cell under load.
+// A cluster with its load generators.
 struct Side {
   Side(std::size_t nodes, const Options& options)
       : cell(nodes, fmt::format("{}/decide3-{}", options.dir, nodes)),

@@ -1,6 +1,5 @@
-// What the delivery of commands costs, apart from all else: busy, with millions for absent participants, and
-// with many that fail. It does a fixed amount of work, however long it may take (--seconds is taken and not
-// used).
+// Measures command delivery in isolation: under load, with millions of commands for absent participants, and
+// with many failing commands. The amount of work is fixed, so --seconds is ignored.
 #include <chrono>
 #include <string>
 
@@ -33,7 +32,7 @@ void poll(Delivery& delivery, std::uint64_t session, std::uint64_t now_ms) {
   delivery.poll({txn::SessionNumber(session), 1'000, 20'000}, PollToken(session), now_ms);
 }
 
-// Each instruction to its voter, handed out, reported and confirmed; turns of 1,000.
+// Returns the nanoseconds to dispatch, report and confirm one command, measured in batches of 1,000.
 double busy(std::uint64_t sessions, std::uint64_t backlog) {
   Delivery delivery(DeliveryOptions{}, Random(1));
   std::uint32_t sequence = 0;
@@ -64,7 +63,7 @@ double busy(std::uint64_t sessions, std::uint64_t backlog) {
     delivery.tick(static_cast<std::uint64_t>(turn));
   }
   const double ns = ns_since(start) / static_cast<double>(confirmed);
-  fmt::print("busy, {} sessions, {} more for absent ones: {:.0f} ns for each of {} confirmed\n", sessions,
+  fmt::print("busy, {} sessions, backlog of {}: {:.0f} ns per command ({} confirmed)\n", sessions,
              backlog, ns, confirmed);
   return ns;
 }
@@ -81,19 +80,19 @@ double absent(std::uint32_t count) {
   }
   const double ns = ns_since(start) / count;
   const double bytes = static_cast<double>(bytes_in_use() - before) / count;
-  fmt::print("absent, {} instructions: {:.0f} bytes and {:.0f} ns each, the slowest {:.0f} us\n", count,
+  fmt::print("absent, {} commands: {:.0f} bytes and {:.0f} ns each, max {:.0f} us\n", count,
              bytes, ns, slowest / 1e3);
   auto at = Clock::now();
   for (std::uint64_t now = 1; now <= 1'000; ++now) delivery.tick(now * 10);
-  fmt::print("  a tick: {:.0f} ns\n", ns_since(at) / 1'000);
+  fmt::print("  tick: {:.0f} ns\n", ns_since(at) / 1'000);
   at = Clock::now();
   open(delivery, 1);
   poll(delivery, 1, 20'000);
   const std::size_t handed = delivery.take_output().polls.at(0).commands.size();
-  fmt::print("  an instance comes and gets its first {}: {:.2f} ms\n", handed, ns_since(at) / 1e6);
+  fmt::print("  open a session and poll {} commands: {:.2f} ms\n", handed, ns_since(at) / 1e6);
   at = Clock::now();
   delivery.close(txn::SessionNumber(1), 20'000);
-  fmt::print("  and goes: {:.2f} ms\n", ns_since(at) / 1e6);
+  fmt::print("  close the session: {:.2f} ms\n", ns_since(at) / 1e6);
   return bytes;
 }
 
@@ -122,7 +121,7 @@ void failing(std::uint32_t count) {
     slowest = std::max(slowest, ns);
     ++ticks;
   }
-  fmt::print("{} that fail for ever, 60 s: {} attempts, a tick {:.1f} us, the slowest {:.1f} us\n", count,
+  fmt::print("failing, {} commands for 60 s: {} attempts, mean tick {:.1f} us, max {:.1f} us\n", count,
              failures, in_ticks / static_cast<double>(ticks) / 1e3, slowest / 1e3);
 }
 
@@ -137,9 +136,9 @@ int main(int count, char** arguments) {
   const double bytes = vow::services::absent(4'000'000);
   vow::services::failing(100'000);
   const std::string line = fmt::format(
-      "{{\"bench\":\"delivery\",\"ns_10_sessions\":{:.0f},\"ns_1000_sessions\":{:.0f},\"ns_beside_3m\":{:.0f}"
+      "{{\"bench\":\"delivery\",\"ns_10_sessions\":{:.0f},\"ns_1000_sessions\":{:.0f},\"ns_3m_backlog\":{:.0f}"
       ","
-      "\"bytes_each\":{:.0f}}}",
+      "\"bytes_per_command\":{:.0f}}}",
       few, many, beside_millions, bytes);
   vow::bench::finish(line, flags.text("json"));
 }

@@ -1,8 +1,8 @@
-// How long is a cell of three without a leader when its leader is killed, and does it lose anything?
+// Measures failover time in a three-node cluster, and checks that no commit is lost.
 //
-// Real processes, default timeouts, load all the time. Again and again the leader is killed with SIGKILL, the
-// time until the first commit of its successor is taken, and the node is started again. At the end every
-// commit that was ever acknowledged is asked for, and every decision must be finished.
+// Runs real processes with default timeouts under constant load. Each round kills the leader with SIGKILL,
+// measures the time until its successor's first commit, and restarts the node. At the end, every acknowledged
+// transaction must be reported as committed, and every decision must be finished.
 #include <atomic>
 #include <chrono>
 #include <mutex>
@@ -37,19 +37,19 @@ struct Options {
 
 Options parse(int count, char** arguments) {
   const Flags flags(count, arguments, {{"kills", "20"}, {"seconds", "0"}, {"clients", "8"}, {"dir", "."}});
-  // A kill takes about five seconds, with what comes before and after it.
+  // Each round takes about five seconds.
   const std::size_t kills =
       flags.text("seconds") == "0" ? flags.count("kills") : static_cast<std::size_t>(flags.seconds() / 5) + 1;
   return {kills, flags.count("clients"), flags.text("dir"), flags.text("json")};
 }
 
-// A connection with a session at whoever leads.
+// A session with the current leader.
 class Session {
  public:
   Session(const Processes& processes, wire::OpenSession request)
       : processes_(processes), request_(std::move(request)) {}
 
-  // False if nobody leads now; tried again a little later.
+  // Tries each node once. Returns false, after a short delay, if none is the leader.
   bool open() {
     for (std::size_t tried = 0; tried < nodes; ++tried, at_ = (at_ + 1) % nodes) {
       channel_.emplace(reactor_, rpc::ChannelOptions{.port = processes_.client_port(at_)});
@@ -98,17 +98,17 @@ wire::Preparation preparation(const char* branch) {
   return one;
 }
 
-// What all clients of a run share.
+// State shared by all clients.
 struct Run {
   std::atomic<bool> stopping{false};
-  std::mutex mutex;  // guards what follows
+  std::mutex mutex;  // guards the members below
   std::vector<std::string> acknowledged;
-  std::uint64_t newest_term = 0;  // in which a commit was acknowledged
+  std::uint64_t newest_term = 0;  // latest term with an acknowledged commit
   std::size_t leader = 0;
   Clock::time_point first_of_term;
 };
 
-// One transaction. False if the session is of no use any more.
+// Runs one transaction. Returns false if the session must be reopened.
 bool transact(Session& session, Run& run) {
   const std::string xid = session.mint();
   for (const char* branch : {"a", "b"}) {
@@ -174,7 +174,7 @@ void participate(const Processes& processes, const std::atomic<bool>& stopping) 
   }
 }
 
-// Kills the leader, and waits for the first commit of the next.
+// Kills the leader and returns the milliseconds until the next leader's first commit.
 double kill_leader(Processes& processes, Run& run) {
   std::uint64_t term = 0;
   std::size_t leader = 0;
@@ -211,13 +211,13 @@ std::size_t count_lost(const Processes& processes, const std::vector<std::string
       questions.push_back(question);
     }
     const auto answers = session.client().outcomes(questions, 10s);
-    if (!answers) stop("outcomes cannot be asked: " + answers.error().text());
+    if (!answers) stop("cannot query outcomes: " + answers.error().text());
     for (const wire::Answer& answer : *answers) lost += answer.verdict == wire::Verdict::committed ? 0 : 1;
   }
   return lost;
 }
 
-// Decisions that are not finished once everyone had time to.
+// Waits up to a minute for all decisions to finish. Returns the number left, or -1 if there is no leader.
 double count_unfinished(const Processes& processes) {
   const auto end = Clock::now() + 60s;
   double unfinished = -1;

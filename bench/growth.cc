@@ -1,10 +1,9 @@
-// Does a node get slower as it holds more? Transactions whose participants are absent pile up, decided and
-// undelivered; others are decided and finished meanwhile, and their cost is compared with what it was at the
-// beginning.
+// Measures how a node behaves as its state grows. Decisions for absent participants accumulate while other
+// transactions complete normally.
 //
-//   cost       of a transaction, with few undelivered decisions and with very many
-//   snapshot   how long commits take at the worst while the whole state is written
-//   restart    until the node answers again, with all of it on its disk
+//   cost       per transaction, with few and with very many undelivered decisions
+//   snapshot   tail latency of commits while snapshots are written
+//   restart    time until the node serves requests again
 #include <optional>
 
 #include <fmt/format.h>
@@ -43,27 +42,27 @@ void pile_up(CellInProcess& cell, PipelinedCommits& absent, std::uint64_t undeli
   fmt::print(stderr, "\n");
 }
 
-// Waits, if it must, for one to be finished in that time.
+// Measures latency for `length`, and longer if no snapshot has completed by then.
 Latencies while_snapshots_are_written(CellInProcess& cell, PipelinedCommits& load, double per_second,
                                       std::chrono::milliseconds length) {
   const std::uint64_t before = cell.figures().snapshot_index;
   Latencies latencies = load.at_rate(per_second, length);
   for (int more = 0; cell.figures().snapshot_index == before; ++more) {
-    if (more == 10) stop("no snapshot was written while it measured");
+    if (more == 10) stop("no snapshot was written during the measurement");
     latencies.merge(load.at_rate(per_second, length));
   }
   return latencies;
 }
 
 void run(const Options& options) {
-  // Snapshots of everything come often: with each 4 MiB of log.
+  // Take frequent snapshots: one per 4 MiB of log.
   CellInProcess cell(1, options.dir, [](server::ServeConfig& config) {
     config.log.snapshot_bytes = 4u << 20;
     config.delivery.backlog_max = 10'000'000;
   });
   const auto turn = std::chrono::milliseconds(static_cast<std::int64_t>(options.seconds * 1000 / 12));
 
-  // Those who are never there serve "r2" and "r3".
+  // No participant serves "r2" and "r3".
   std::optional<Participant> participant(std::in_place, cell.leader_port(), 2);
   auto present =
       std::make_unique<PipelinedCommits>(cell.leader_port(), Shape{}, 2, 128, participant->session());
@@ -87,7 +86,7 @@ void run(const Options& options) {
   fmt::print(
       "{:>12} undelivered: {:>8.0f} tx/s, p99.9 {:.1f} ms\n{:>12} undelivered: {:>8.0f} tx/s, p99.9 {:.1f} "
       "ms\n"
-      "cost ratio {:.3f}; restart {:.0f} ms, with {} of {} decisions to be finished\n",
+      "cost ratio {:.3f}; restart {:.0f} ms, {} of {} decisions recovered\n",
       1'000, few, few_latencies.quantile(0.999) / 1000, unfinished, many,
       many_latencies.quantile(0.999) / 1000, few / many, restart_ms, unfinished_after, unfinished);
   if (unfinished_after < options.undelivered) stop("decisions were lost in the restart");

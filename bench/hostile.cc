@@ -1,8 +1,8 @@
-// What do honest clients notice while others do to their node whatever strangers and faulty programs can do?
+// Measures how malicious or faulty clients affect a well-behaved one.
 //
-// A real node with default settings. One attack after another, each for some seconds; meanwhile an honest
-// client commits one transaction after another, and times each. Then the node must be as ready as before, and
-// its memory no larger than its limits allow.
+// Runs a series of attacks against a real node with default settings, while one client commits transactions
+// and records their latency. The node must remain the leader, and latency and memory must stay within the
+// limits.
 #include <atomic>
 #include <chrono>
 #include <functional>
@@ -43,13 +43,13 @@ struct Options {
 
 Options parse(int count, char** arguments) {
   const Flags flags(count, arguments,
-                    {{"seconds", "60"}, {"p99-ms-max", "100"}, {"memory-mb-max", "1500"}, {"dir", "."}});
+                    {{"seconds", "60"}, {"max-p99-ms", "100"}, {"max-memory-mb", "1500"}, {"dir", "."}});
   return {std::chrono::milliseconds(static_cast<std::int64_t>(flags.seconds() * 1000 / 11)),
-          static_cast<double>(flags.count("p99-ms-max")), flags.count("memory-mb-max"), flags.text("dir"),
+          static_cast<double>(flags.count("max-p99-ms")), flags.count("max-memory-mb"), flags.text("dir"),
           flags.text("json")};
 }
 
-// The node, and whether to go on.
+// The node under attack, and the flag that ends the attack.
 struct Victim {
   const Processes& processes;
   const NodeId node;
@@ -58,7 +58,7 @@ struct Victim {
   [[nodiscard]] std::uint16_t client_port() const { return processes.client_port(0); }
 };
 
-// A client with a session, which does not care what it is answered.
+// A client with a session. Errors are ignored.
 class Caller {
  public:
   explicit Caller(const Victim& at, const std::vector<std::string>& serves = {})
@@ -84,7 +84,7 @@ std::vector<std::string> names(std::size_t count, std::uint64_t from) {
   return all;
 }
 
-// Each leaves a mark that is needed until its deadline.
+// Each rollback leaves a tombstone that must be kept until the transaction's deadline.
 void roll_back_what_never_was(const Victim& at) {
   Caller caller(at);
   Minter minter(caller.opened);
@@ -95,7 +95,7 @@ void roll_back_what_never_was(const Victim& at) {
   }
 }
 
-// Decisions that are kept for a day, and branches that nobody comes to commit.
+// Creates decisions that are retained for a day, with branches that no participant ever commits.
 void commit_for_a_day(const Victim& at) {
   Caller caller(at);
   Minter minter(caller.opened);
@@ -107,7 +107,7 @@ void commit_for_a_day(const Victim& at) {
       vote.xid = commits[i].xid = minter.next(a_day_s);
       vote.branch = "a";
       vote.nonce = 1;
-      vote.resource = "nobody-serves-this";
+      vote.resource = "unserved";
       vote.ballot = wire::Ballot::prepared;
       wire::Preparation& preparation = commits[i].preparations.emplace_back();
       preparation.branch = vote.branch;
@@ -127,7 +127,7 @@ void serve_ever_new_resources(const Victim& at) {
   }
 }
 
-// They expire together.
+// The sessions all expire at about the same time.
 void open_large_sessions(const Victim& at) {
   const std::vector<std::string> all = names(10'000, 0);
   while (!at.stopping) Caller(at, all);
@@ -150,7 +150,7 @@ void send_garbage(const Victim& at) {
   }
 }
 
-// Asks without end, and takes no answer.
+// Sends requests continuously and never reads a response.
 void read_no_answers(const Victim& at) {
   std::string pings;
   for (int i = 0; i < 1'000; ++i) pings += rpc::a_ping(i);
@@ -162,7 +162,7 @@ void read_no_answers(const Victim& at) {
   }
 }
 
-// Votes of a node that is no member, in a term that could never be reached.
+// Sends Raft votes from a non-member, with an implausibly high term.
 void speak_as_a_stranger(const Victim& at) {
   const NodeId stranger(4'711);
   const CellId cell(static_cast<std::uint64_t>(Caller(at).opened.cell));
@@ -203,17 +203,17 @@ struct Attack {
 };
 
 constexpr Attack attacks[] = {
-    {"nothing", [](const Victim&) {}},
-    {"rollbacks of made-up transactions", roll_back_what_never_was, 2},
-    {"commits for a day, served by nobody", commit_for_a_day, 2},
-    {"ever new names of resources", serve_ever_new_resources, 2},
+    {"no attack", [](const Victim&) {}},
+    {"rollbacks of unknown transactions", roll_back_what_never_was, 2},
+    {"day-long commits, unserved resource", commit_for_a_day, 2},
+    {"unique resource names", serve_ever_new_resources, 2},
     {"sessions with 10,000 resources", open_large_sessions, 2},
-    {"5,000 connections that say nothing", say_nothing},
-    {"garbage", send_garbage, 4},
-    {"answers that are not read", read_no_answers},
-    {"strangers on the peer port", speak_as_a_stranger},
-    {"1,000 half requests over HTTP", begin_requests_over_http},
-    {"lists without end", list_without_end, 4},
+    {"5,000 idle connections", say_nothing},
+    {"random bytes", send_garbage, 4},
+    {"unread responses", read_no_answers},
+    {"non-members on the peer port", speak_as_a_stranger},
+    {"1,000 incomplete HTTP requests", begin_requests_over_http},
+    {"continuous list requests", list_without_end, 4},
 };
 
 void raise_descriptor_limit() {
@@ -229,7 +229,7 @@ NodeId id_of(const Processes& processes) {
   const std::string answer = socket.receive().value_or("");
   const std::string before = "\"node\":\"";
   const std::size_t at = answer.find(before);
-  if (at == std::string::npos) stop("the node does not say who it is: " + answer);
+  if (at == std::string::npos) stop("no node id in the response: " + answer);
   return NodeId(std::stoull(answer.substr(at + before.size())));
 }
 
@@ -259,7 +259,7 @@ int run(const Options& options) {
     for (std::thread& thread : threads) thread.join();
     const std::size_t resident = processes.resident_bytes(0) >> 20;
     const double p99_ms = latencies.quantile(0.99) / 1000;
-    fmt::print("{:<38} {:>6} commits, p50 {:5.1f} ms, p99 {:6.1f} ms; then the node has {:>4} MB\n",
+    fmt::print("{:<38} {:>6} commits, p50 {:5.1f} ms, p99 {:6.1f} ms; RSS {:>4} MB\n",
                attack.name, latencies.size(), latencies.quantile(0.5) / 1000, p99_ms, resident);
     std::fflush(stdout);
     worst_ms = std::max(worst_ms, p99_ms);

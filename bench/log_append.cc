@@ -1,8 +1,8 @@
-// How fast is the log, held against the least that any durable log must do?
+// Compares the append throughput of the log with the lower bound for any durable log.
 //
-// In turns within one run, so that both meet the same disk: SqliteLogStore, with checkpoints and compaction
-// going on all the time; and a plain preallocated file, one pwrite and one fdatasync for each batch of the
-// same encoded entries. The ratio is the median of the ratios of neighbouring turns.
+// Alternates between SqliteLogStore, with checkpoints and compaction running, and a preallocated plain file
+// that takes one pwrite and one fdatasync per batch of the same encoded entries. Reports the median of the
+// ratios.
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
@@ -51,11 +51,11 @@ Options parse(int count, char** arguments) {
   const Options options{flags.seconds(), flags.count("batch"), flags.count("bytes"), flags.text("dir"),
                         flags.text("json")};
   if (options.batch > 100'000 || options.bytes > 1u << 20)
-    stop("--batch takes up to 100000, --bytes up to 1048576");
+    stop("--batch must be at most 100000, and --bytes at most 1048576");
   return options;
 }
 
-// The batch that comes next; both sides pay for making it.
+// A generator of entry batches. Both sides pay its cost.
 class Source {
  public:
   Source(const Options& options) : batch_(options.batch), payload_(std::string(options.bytes, 'v')) {}
@@ -132,7 +132,7 @@ class StoredLog {
     latencies_us_.push_back(std::chrono::duration<double, std::micro>(Clock::now() - start).count());
   }
 
-  // Of all writes so far.
+  // Returns the quantile over all writes so far.
   [[nodiscard]] double latency_us(double quantile) {
     const auto nth = static_cast<std::size_t>(quantile * static_cast<double>(latencies_us_.size() - 1));
     const auto place = latencies_us_.begin() + static_cast<std::ptrdiff_t>(nth);
@@ -148,7 +148,7 @@ class StoredLog {
   std::vector<double> latencies_us_;
 };
 
-// Batches per second over one turn.
+// Returns batches per second over one interval.
 template <class Append>
 double turn(Append append) {
   const auto start = Clock::now();
@@ -190,14 +190,14 @@ void run(const Options& options) {
     const auto per_batch = [&](std::uint64_t count) {
       return static_cast<double>(count) / static_cast<double>(stored.batches());
     };
-    fmt::print("{:<28}{:>12}{:>12}\n", "", "the log", "plain file");
-    fmt::print("{:<28}{:>12.0f}{:>12.0f}\n", "entries/s (median turn)", median(stored_rates),
+    fmt::print("{:<28}{:>12}{:>12}\n", "", "log store", "plain file");
+    fmt::print("{:<28}{:>12.0f}{:>12.0f}\n", "entries/s (median)", median(stored_rates),
                median(plain_rates));
     fmt::print("{:<28}{:>12.4f}{:>12.4f}\n", "syncs per batch", per_batch(syncs.all()), 1.0);
-    fmt::print("{:<28}{:>12.4f}\n", "  of commits", per_batch(syncs.commits));
-    fmt::print("{:<28}{:>12.4f}\n", "  of checkpoints", per_batch(syncs.checkpoints + syncs.headers));
+    fmt::print("{:<28}{:>12.4f}\n", "  for commits", per_batch(syncs.commits));
+    fmt::print("{:<28}{:>12.4f}\n", "  for checkpoints", per_batch(syncs.checkpoints + syncs.headers));
     fmt::print("{:<28}{:>12}\n", "checkpoints", stored.figures().checkpoints);
-    fmt::print("{:<28}{:>12.3f}  ({:.3f} to {:.3f} over {} pairs of turns)\n", "ratio", median(ratios),
+    fmt::print("{:<28}{:>12.3f}  ({:.3f} to {:.3f} over {} pairs)\n", "ratio", median(ratios),
                *std::min_element(ratios.begin(), ratios.end()),
                *std::max_element(ratios.begin(), ratios.end()), ratios.size());
     const std::string json = fmt::format(

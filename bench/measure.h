@@ -1,4 +1,4 @@
-// Two things measured in turns, so that both meet the same machine.
+// Compares two loads by alternating between them, so that both see the same machine conditions.
 #pragma once
 
 #include <algorithm>
@@ -16,14 +16,14 @@ inline double median(std::vector<double> values) {
   return values.size() % 2 == 1 ? values[middle] : (values[middle - 1] + values[middle]) / 2;
 }
 
-// Something that runs, and counts what it does.
+// A workload that can be started and stopped, and counts its completed operations.
 struct Load {
   std::function<void()> start;
-  std::function<void()> stop;  // returns when nothing is on its way any more
+  std::function<void()> stop;  // waits for the operations in flight
   std::function<std::uint64_t()> done;
 };
 
-// How many a second, once it runs evenly.
+// Returns operations per second, excluding the first tenth of `length` as warm-up.
 inline double rate(const Load& load, std::chrono::milliseconds length) {
   load.start();
   std::this_thread::sleep_for(length / 10);
@@ -39,7 +39,7 @@ inline double rate(const Load& load, std::chrono::milliseconds length) {
 struct Comparison {
   double one = 0;
   double other = 0;
-  double ratio = 0;  // the median of the ratios of neighbouring turns
+  double ratio = 0;  // median of first / second over all pairs of intervals
   double lowest = 0;
   double highest = 0;
   std::size_t pairs = 0;

@@ -1,5 +1,4 @@
-// The flags of a benchmark: "--name value", each with a default. Benchmarks share them, and what they say to
-// what they do not know.
+// Command-line flags ("--name value", each with a default) and output helpers shared by all benchmarks.
 #pragma once
 
 #include <cstdlib>
@@ -11,7 +10,7 @@
 
 namespace vow::bench {
 
-// For what has no place in a benchmark: says why, and ends.
+// Prints the message and exits with status 2.
 [[noreturn]] inline void stop(const std::string& why) {
   fmt::print(stderr, "{}\n", why);
   std::exit(2);
@@ -19,29 +18,28 @@ namespace vow::bench {
 
 class Flags {
  public:
-  // `values` by name, without dashes, as they are unless told otherwise. Ends the program if the arguments
-  // are others.
+  // `values` maps each flag's name, without dashes, to its default. Exits on an unknown or incomplete flag.
   Flags(int count, char** arguments, std::map<std::string, std::string> values) : values_(std::move(values)) {
     values_.emplace("json", "");
     for (int i = 1; i < count; i += 2) {
       const std::string argument = arguments[i];
       const auto known = values_.find(argument.starts_with("--") ? argument.substr(2) : "");
-      if (known == values_.end()) stop(fmt::format("unknown option {}; known: {}", argument, names()));
-      if (i + 1 == count) stop(fmt::format("{} needs a value", argument));
+      if (known == values_.end()) stop(fmt::format("unknown option {}; valid options: {}", argument, names()));
+      if (i + 1 == count) stop(fmt::format("{} requires a value", argument));
       known->second = arguments[i + 1];
     }
   }
 
   [[nodiscard]] std::string text(const std::string& name) const { return values_.at(name); }
-  // At least 1.
+  // Returns a positive integer flag.
   [[nodiscard]] std::size_t count(const std::string& name) const {
     const std::size_t value = std::strtoull(values_.at(name).c_str(), nullptr, 10);
-    if (value == 0) stop(fmt::format("--{} takes a number from 1", name));
+    if (value == 0) stop(fmt::format("--{} must be a positive integer", name));
     return value;
   }
   [[nodiscard]] double seconds() const {
     const double value = std::strtod(values_.at("seconds").c_str(), nullptr);
-    if (!(value >= 1)) stop("--seconds takes a number from 1");
+    if (!(value >= 1)) stop("--seconds must be at least 1");
     return value;
   }
 
@@ -55,7 +53,7 @@ class Flags {
   std::map<std::string, std::string> values_;
 };
 
-// The last line of a benchmark, also to the file that --json names.
+// Prints the JSON result line, and writes it to `json_file` unless that is empty.
 inline void finish(const std::string& line, const std::string& json_file) {
   if (!json_file.empty() && !(std::ofstream(json_file) << line << '\n').flush())
     stop("cannot write " + json_file);

@@ -55,7 +55,7 @@ void Processes::start(std::size_t nth) {
 pid_t spawn(const std::vector<std::string>& words, const std::string& log) {
   const pid_t pid = ::fork();
   if (pid == 0) {
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // a benchmark that is interrupted leaves nothing running
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // leave nothing running if the benchmark is interrupted
     std::vector<char*> arguments;
     for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
     arguments.push_back(nullptr);
@@ -66,19 +66,19 @@ pid_t spawn(const std::vector<std::string>& words, const std::string& log) {
     ::execvp(arguments.front(), arguments.data());
     ::_exit(127);
   }
-  if (pid < 0) stop("a process cannot be made");
+  if (pid < 0) stop("fork failed");
   return pid;
 }
 
 void wait_until(const std::string& what, const std::function<bool()>& holds) {
   const auto until = std::chrono::steady_clock::now() + std::chrono::minutes(2);
   for (; !holds(); std::this_thread::sleep_for(std::chrono::milliseconds(10)))
-    if (std::chrono::steady_clock::now() > until) stop("waited two minutes in vain until " + what);
+    if (std::chrono::steady_clock::now() > until) stop("timed out after 2 minutes waiting until " + what);
 }
 
 std::size_t Processes::leader() const {
   std::size_t nth = 0;
-  wait_until("a node leads", [&] { return metric(nth = (nth + 1) % pids_.size(), "vow_leading") == 1; });
+  wait_until("a leader is elected", [&] { return metric(nth = (nth + 1) % pids_.size(), "vow_leading") == 1; });
   return nth;
 }
 

@@ -1,4 +1,4 @@
-// Nodes as operators run them: `vow serve`, each a process of its own, and one cell together.
+// Runs a cluster of `vow serve` processes.
 #pragma once
 
 #include <atomic>
@@ -12,15 +12,15 @@
 
 namespace vow::bench {
 
-// Starts a program, which is killed when the calling thread ends. What it prints goes to the file `log`.
+// Starts a process that is killed when the calling thread exits. Its output is appended to the file `log`.
 [[nodiscard]] pid_t spawn(const std::vector<std::string>& words, const std::string& log);
-// Ends the benchmark if `what` does not come true within two minutes.
+// Polls `condition`, and exits the benchmark if it is still false after two minutes.
 void wait_until(const std::string& what, const std::function<bool()>& holds);
 
 class Processes {
  public:
-  // Starts them; `dir` gets a folder for what they keep, which is removed at the end.
-  // With `relays`, they reach each other through these ports, one for each node.
+  // Starts the nodes, with their data in a temporary subdirectory of `dir`. If `relays` is given, it holds
+  // one port per node, which that node advertises to its peers.
   Processes(const std::string& dir, std::size_t nodes, std::vector<std::uint16_t> relays = {});
   ~Processes();
   Processes(const Processes&) = delete;
@@ -34,17 +34,17 @@ class Processes {
   void start(std::size_t nth);
   void kill(std::size_t nth);
   void signal(std::size_t nth, int number) const;
-  // Waits for one.
+  // Waits for a leader and returns its index.
   [[nodiscard]] std::size_t leader() const;
-  // The node that has a connection from this port. Thread-safe.
+  // Returns the node that owns the connection with this local port, if any. Thread-safe.
   [[nodiscard]] std::optional<std::size_t> caller_from(std::uint16_t port) const;
-  // A figure of the node's /metrics; none if it does not answer.
+  // Returns a value from the node's /metrics, or nullopt if it is unavailable.
   [[nodiscard]] std::optional<double> metric(std::size_t nth, const std::string& name) const;
   [[nodiscard]] std::size_t resident_bytes(std::size_t nth) const;
 
  private:
   std::string dir_;
-  std::vector<std::atomic<pid_t>> pids_;  // 0: it does not run
+  std::vector<std::atomic<pid_t>> pids_;  // 0 if not running
   std::vector<std::uint16_t> ports_;
   std::vector<std::uint16_t> relays_;
 };

@@ -1,4 +1,4 @@
-// Many clients that want the same row of a database: how fast they go, and whether one of them is left behind.
+// Measures throughput and fairness when many clients contend for one database row.
 #include <atomic>
 #include <chrono>
 #include <functional>
@@ -40,11 +40,11 @@ std::string measure(const std::string& name, const std::vector<std::string>& coo
   std::string json;
   const auto report = [&](const char* way, const Summary& is) {
     fmt::print(
-        "{:<10} {:<8} {:>7.0f} commits/s, {:>5.0f} ms in the middle, {:>6.0f} ms p99, {:.2f} runs each; the "
-        "slowest client has {:.2f} of the median client's\n",
+        "{:<10} {:<8} {:>7.0f} commits/s, p50 {:>5.0f} ms, p99 {:>6.0f} ms, {:.2f} attempts per commit, "
+        "fairness {:.2f}\n",
         name, way, is.per_second, is.median_ms, is.p99_ms, is.runs, is.slowest);
     json += fmt::format(
-        R"({}"{}":{{"per_second":{:.0f},"p50_ms":{:.1f},"p99_ms":{:.1f},"runs":{:.2f},"slowest":{:.2f}}})",
+        R"({}"{}":{{"per_second":{:.0f},"p50_ms":{:.1f},"p99_ms":{:.1f},"attempts":{:.2f},"fairness":{:.2f}}})",
         json.empty() ? "" : ",", way, is.per_second, is.median_ms, is.p99_ms, is.runs, is.slowest);
   };
   report("lock", crowd(client, clients, seconds, [&](tx& in, std::size_t) {
@@ -57,7 +57,7 @@ std::string measure(const std::string& name, const std::vector<std::string>& coo
            resource->advance(in, "price", tea, version);
            raise(in, before);
          }));
-  // Each writes a row of its own at a price that somebody changes now and then.
+  // Each client writes its own row, depending on a price that another thread changes every 100 ms.
   std::jthread changing([&](const std::stop_token& stopped) {
     while (!stopped.stop_requested()) {
       client.run("change", [&](tx& in) { resource->advance(in, "price", tea, read(in, "version")); });

@@ -1,7 +1,8 @@
-// How many sagas of two steps does one durable node drive, a thousand at a time?
+// Measures the throughput of two-step sagas on one durable node, and the log records, syncs and CPU time per
+// saga.
 //
-// Steps are done at once: by a process that polls, as those with the SDK do, or by a small HTTP server. All of them share
-// this machine. Beside the rate: what a saga costs in records, syncs and processor time.
+// Steps complete immediately, either in a polling participant (as with the SDK) or in a minimal HTTP server.
+// All components share this machine.
 #include <atomic>
 #include <filesystem>
 #include <string_view>
@@ -25,7 +26,7 @@ namespace {
 using testing::CellInProcess;
 using namespace std::chrono_literals;
 
-// Answers each request with 200 and the text `1`, as fast as it can.
+// An HTTP server that responds to every request with status 200 and the body `1`.
 class Service {
  public:
   Service() {
@@ -36,7 +37,7 @@ class Service {
     auto* const as = reinterpret_cast<sockaddr*>(&address);
     if (::bind(listener_, as, size) != 0 || ::listen(listener_, 4096) != 0 ||
         ::getsockname(listener_, as, &size) != 0)
-      stop("no port for a service");
+      stop("cannot listen on a loopback port");
     port_ = ntohs(address.sin_port);
     watch(listener_);
     thread_ = std::thread([this] { run(); });
@@ -102,7 +103,7 @@ class Service {
   std::thread thread_;
 };
 
-// Keeps so many running.
+// A load generator that keeps a fixed number of sagas running.
 class Sagas {
  public:
   Sagas(CellInProcess& cell, std::string list, std::size_t at_once)
@@ -113,7 +114,7 @@ class Sagas {
         client_(channel_),
         minter_(open_session(client_)) {}
 
-  // How many have ended.
+  // Returns the number of sagas that finished during `length`.
   std::uint64_t run(std::chrono::steady_clock::duration length) {
     const auto until = std::chrono::steady_clock::now() + length;
     const std::uint64_t before = begun_ - running();
@@ -142,7 +143,7 @@ class Sagas {
     commit.sagas.emplace_back().saga = list_;
     client_.commit(commit, call_timeout, [this](rpc::CallResult<wire::Answer> answer) {
       if (!answer || answer->verdict != wire::Verdict::committed)
-        stop("a saga did not begin: " + (answer ? answer->why : answer.error().text()));
+        stop("cannot start a saga: " + (answer ? answer->why : answer.error().text()));
       ++begun_;
       --on_their_way_;
     });
@@ -159,7 +160,7 @@ class Sagas {
   std::atomic<std::size_t> on_their_way_{0};
 };
 
-// By the names of the threads (docs/ARCHITECTURE.md).
+// Returns CPU time grouped by thread name (see docs/ARCHITECTURE.md).
 std::map<std::string, double> cpu_us() {
   std::map<std::string, double> all;
   for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
@@ -217,14 +218,14 @@ void run(const Flags& flags) {
   CellInProcess cell(1, flags.text("dir"),
                      [](server::ServeConfig& config) { config.sagas.http_hosts = "127.0.0.1"; });
   const Participant participant(cell.leader_port(), 1, {"r0/step"});
-  const std::size_t at_once = flags.count("at-once");
+  const std::size_t at_once = flags.count("concurrency");
   const double seconds = flags.seconds() / 2;
   fmt::print("{:<24}{:>10}{:>10}{:>10}{:>10}{:>10}\n", "steps", "sagas/s", "records", "bytes", "syncs",
              "cpu us");
   const std::string url = fmt::format("POST http://127.0.0.1:{}/", service.port());
   const std::string polled = measure(cell, "polled", list_of("r0/step", ""), at_once, seconds);
   const std::string http = measure(cell, "http", list_of(url, url), at_once, seconds);
-  finish(fmt::format(R"({{"bench":"sagas","at_once":{},{},{}}})", at_once, polled, http), flags.text("json"));
+  finish(fmt::format(R"({{"bench":"sagas","concurrency":{},{},{}}})", at_once, polled, http), flags.text("json"));
 }
 
 }  // namespace
@@ -232,5 +233,5 @@ void run(const Flags& flags) {
 
 int main(int count, char** arguments) {
   vow::bench::run(
-      vow::bench::Flags(count, arguments, {{"seconds", "20"}, {"at-once", "1000"}, {"dir", "."}}));
+      vow::bench::Flags(count, arguments, {{"seconds", "20"}, {"concurrency", "1000"}, {"dir", "."}}));
 }

@@ -1,12 +1,11 @@
-// What does a call cost beyond the bytes on the wire?
+// Measures the overhead of the RPC stack.
 //
-// In turns within one run, so that both meet the same machine: ping through Channel, Server and Handler; and
-// the very same frames echoed by plain libevent on both sides, with no Thrift at all. Server and clients
-// share this machine. The ratio is the median of the ratios of neighbouring turns.
+// Alternates between pings through Channel, Server and Handler, and the same frames echoed by plain libevent
+// without Thrift. Server and clients share this machine. Reports the median of the ratios.
 //
-//   pipelined     a few connections, many calls on their way in each, none batched
-//   synchronous   many threads with a connection each, one call after another
-//   to the loop   pipelined, but outcome(), which crosses to a thread that stands for the coordinator's loop
+//   pipelined     a few connections, each with many unbatched calls in flight
+//   synchronous   many threads, each with its own connection and one call at a time
+//   via loop      pipelined outcome() calls, which cross to a thread that simulates the coordinator's loop
 #include <algorithm>
 #include <chrono>
 #include <functional>
@@ -33,8 +32,8 @@ namespace {
 struct Options {
   double seconds;
   std::size_t connections;
-  std::size_t in_flight;  // in each
-  std::size_t clients;    // synchronous ones
+  std::size_t in_flight;  // per connection
+  std::size_t clients;    // synchronous clients
   std::string json;
 };
 
@@ -45,7 +44,7 @@ Options parse(int count, char** arguments) {
           flags.text("json")};
 }
 
-// The same frames, echoed.
+// The baseline: the same frames, echoed.
 class PipelinedEcho {
  public:
   PipelinedEcho(std::uint16_t port, const Options& options, const std::string& frame)
@@ -70,7 +69,7 @@ class PipelinedEcho {
   std::vector<std::unique_ptr<EchoPipeline>> lanes_;
 };
 
-// For each of so many threads what `make` gives it.
+// Returns one operation per thread, each created by `make`.
 std::vector<std::function<void()>> each(std::size_t threads,
                                         const std::function<std::function<void()>()>& make) {
   std::vector<std::function<void()>> all(threads);
@@ -85,11 +84,11 @@ Comparison compare_for(double seconds, const Load& ours, const Load& bare) {
 }
 
 void print(std::string_view name, const Comparison& c) {
-  fmt::print("{:<14}{:>14.0f}{:>14.0f}{:>10.3f}  ({:.3f} to {:.3f} over {} pairs of turns)\n", name, c.one,
+  fmt::print("{:<14}{:>14.0f}{:>14.0f}{:>10.3f}  ({:.3f} to {:.3f} over {} pairs)\n", name, c.one,
              c.other, c.ratio, c.lowest, c.highest, c.pairs);
 }
 
-// The frame of a ping, as the bare side sends it too.
+// Returns an encoded ping, which the baseline sends too.
 std::string ping_frame() {
   struct NoArguments {
     void write(apache::thrift::protocol::TProtocol* to) const { to->writeFieldStop(); }
@@ -135,10 +134,10 @@ void run(const Options& options) {
   server.stop();
   loop.stop();
 
-  fmt::print("{:<14}{:>14}{:>14}{:>10}\n", "calls/s", "ours", "bare echo", "ratio");
+  fmt::print("{:<14}{:>14}{:>14}{:>10}\n", "calls/s", "Vow", "bare echo", "ratio");
   print("pipelined", pipelined);
   print("synchronous", synchronous);
-  print("to the loop", to_loop);
+  print("via loop", to_loop);
   const std::string json = fmt::format(
       R"({{"bench":"trivial_call","throughput_per_s":{:.0f},"bare_per_s":{:.0f},"ratio":{:.4f},"pairs":{},)"
       R"("connections":{},"in_flight":{},"sync_clients":{},"sync_per_s":{:.0f},"sync_bare_per_s":{:.0f},)"

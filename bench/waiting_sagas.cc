@@ -1,11 +1,11 @@
-// What very many running sagas cost a cell of three nodes, while the service that does their steps is away.
+// Measures the cost of many running sagas in a three-node cluster while the service for their steps is down.
 //
-//   begin     how fast they begin, and the longest that one waited, with snapshots written meanwhile
-//   memory    of a node, for each saga
-//   snapshot  how long the largest one took to write
-//   catch up  how long a member needs that was away while the last third began
-//   restart   after kill -9 of all three, until a leader knows all of them
-//   finish    how fast they end once the service is there
+//   begin     start rate and maximum start latency, while snapshots are written
+//   memory    per saga, on one node
+//   snapshot  time to write the largest snapshot
+//   catch up  time for a member that missed the last third of the sagas
+//   restart   time from kill -9 of all nodes until a leader has all sagas
+//   finish    time to complete all sagas once the service is back
 #include <filesystem>
 #include <thread>
 
@@ -31,11 +31,11 @@ class Cell {
   explicit Cell(const std::string& dir) : nodes_(dir, count) {}
   static constexpr std::size_t count = 3;
 
-  // How many sagas a node has.
+  // Waits until the node has exactly `count` sagas.
   void wait_for_sagas(std::size_t nth, std::size_t count) {
     for (const auto until = Clock::now() + 300s; Clock::now() < until; std::this_thread::sleep_for(20ms))
       if (figure(nth, "vow_sagas") == static_cast<double>(count)) return;
-    stop(fmt::format("node {} does not come to {} sagas in five minutes", nth, count));
+    stop(fmt::format("timed out after 5 minutes waiting for node {} to have {} sagas", nth, count));
   }
   double figure(std::size_t nth, const std::string& name) { return nodes_.metric(nth, name).value_or(-1); }
   Processes& nodes() { return nodes_; }
@@ -49,15 +49,15 @@ class Beginner {
   explicit Beginner(std::uint16_t port)
       : channel_(reactor_, {.port = port}), client_(channel_), minter_(open_session(client_)) {}
 
-  // A new cell writes records of sagas once its leader has heard that all members understand them.
+  // Starts one saga, retrying until the new cluster accepts saga records.
   void wait_until_sagas_may_begin(const std::string& list) {
     for (const auto until = Clock::now() + 10s; Clock::now() < until; std::this_thread::sleep_for(20ms)) {
       const auto answer = client_.commit(commit_of(list), call_timeout);
       if (answer && answer->verdict == wire::Verdict::committed) return;
     }
-    stop("no saga can begin");
+    stop("timed out waiting for the cluster to accept a saga");
   }
-  // Returns how long the slowest of them took, in milliseconds.
+  // Starts `count` sagas and returns the maximum latency in milliseconds.
   double begin(std::size_t count, const std::string& list) {
     slowest_ms_ = 0;
     for (std::size_t n = 0; n < count; ++n) {
@@ -66,7 +66,7 @@ class Beginner {
       const auto asked = Clock::now();
       client_.commit(commit_of(list), call_timeout, [this, asked](rpc::CallResult<wire::Answer> answer) {
         if (!answer || answer->verdict != wire::Verdict::committed)
-          stop("a saga did not begin: " + (answer ? answer->why : answer.error().text()));
+          stop("cannot start a saga: " + (answer ? answer->why : answer.error().text()));
         slowest_ms_ = std::max(slowest_ms_.load(), seconds_since(asked) * 1000);
         --on_their_way_;
       });
@@ -96,7 +96,7 @@ struct Snapshot {
   double seconds = 0;
 };
 
-// Watches the file that a node writes its snapshots to.
+// Polls the node's temporary snapshot file until stopped, and returns the largest snapshot seen.
 Snapshot largest_snapshot(const std::string& data, const std::stop_token& over) {
   const std::string file = data + "/snapshots/" + storage::snapshot_names::written_temporary;
   Snapshot largest;
@@ -138,16 +138,16 @@ void run(const Flags& flags) {
   const double bytes_each =
       static_cast<double>(cell.nodes().resident_bytes(leader) - before) / static_cast<double>(sagas);
   fmt::print(
-      "{} sagas of {} bytes began in {:.1f} s, the slowest within {:.0f} ms; {:.0f} bytes of memory each\n",
+      "{} sagas of {} bytes started in {:.1f} s, max latency {:.0f} ms; {:.0f} bytes of memory each\n",
       sagas, input.size(), begin_s, slowest, bytes_each);
 
   const auto back_at = Clock::now();
   cell.nodes().start(away);
   cell.wait_for_sagas(away, sagas);
   const double catch_up_s = seconds_since(back_at);
-  fmt::print("the member that was away has all of them after {:.1f} s\n", catch_up_s);
+  fmt::print("the restarted member caught up in {:.1f} s\n", catch_up_s);
   watcher = {};
-  fmt::print("the leader's largest snapshot, of {} MB, took {:.1f} s\n", snapshot.bytes / 1'000'000,
+  fmt::print("the leader's largest snapshot ({} MB) took {:.1f} s\n", snapshot.bytes / 1'000'000,
              snapshot.seconds);
 
   for (std::size_t nth = 0; nth < Cell::count; ++nth) cell.nodes().kill(nth);
@@ -156,17 +156,17 @@ void run(const Flags& flags) {
   const std::size_t next = cell.nodes().leader();
   const double restart_s = seconds_since(restarted_at);
   if (cell.figure(next, "vow_sagas") != static_cast<double>(sagas))
-    stop("sagas are lost after kill -9 of all nodes");
-  fmt::print("after kill -9 of all three, a leader has all of them within {:.1f} s\n", restart_s);
+    stop("sagas were lost after kill -9 of all nodes");
+  fmt::print("after kill -9 of all nodes, a leader recovered all sagas in {:.1f} s\n", restart_s);
 
   const auto served_at = Clock::now();
   const Participant participant(cell.nodes().client_port(next), 1, {"r0/step"});
   cell.wait_for_sagas(next, 0);
   const double finish_s = seconds_since(served_at);
-  fmt::print("their service is back: all are done {:.1f} s later\n", finish_s);
+  fmt::print("all sagas completed {:.1f} s after the service returned\n", finish_s);
   finish(
-      fmt::format(R"({{"bench":"waiting_sagas","sagas":{},"bytes":{},"begin_s":{:.1f},"slowest_ms":{:.0f},)"
-                  R"("memory_each":{:.0f},"catch_up_s":{:.1f},"restart_s":{:.1f},"finish_s":{:.1f}}})",
+      fmt::format(R"({{"bench":"waiting_sagas","sagas":{},"bytes":{},"begin_s":{:.1f},"max_latency_ms":{:.0f},)"
+                  R"("memory_per_saga":{:.0f},"catch_up_s":{:.1f},"restart_s":{:.1f},"finish_s":{:.1f}}})",
                   sagas, input.size(), begin_s, slowest, bytes_each, catch_up_s, restart_s, finish_s),
       flags.text("json"));
 }

@@ -5,7 +5,7 @@ find_package(Poco REQUIRED COMPONENTS Net)
 add_executable(bench_locks locks.cc etcd.cc)
 target_link_libraries(bench_locks PRIVATE vow_bench_processes PkgConfig::libnghttp2 Poco::Net)
 
-# These two check rather than measure, and run among the tests too, for a shorter time.
+# These two check correctness, so short runs are also registered as tests.
 vow_test_program(bench_lock_faults SOURCES lock_faults.cc DEPENDS bench_processes LINKS Poco::Net)
 vow_test_program(bench_lock_pauses SOURCES lock_pauses.cc
   DEPENDS bench_processes sdk_postgres sdk_mysql sdk_sqlite postgres_server mysql_server)

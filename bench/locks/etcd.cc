@@ -1,5 +1,5 @@
-// etcd's lock service, by gRPC: its gateway for JSON would cost it more. Renewals share one stream, as in etcd's own
-// client. The messages are so small that they are written by hand.
+// A client for etcd's lock service. It uses gRPC, because the JSON gateway would put etcd at a disadvantage.
+// Renewals share one stream, as in etcd's own client. The messages are small enough to encode manually.
 #include <csignal>
 #include <deque>
 #include <filesystem>
@@ -21,7 +21,7 @@
 namespace vow::bench {
 namespace {
 
-// --- Protocol Buffers
+// Protocol Buffers encoding.
 
 std::string varint(std::uint64_t value) {
   std::string bytes;
@@ -34,12 +34,12 @@ std::string field(unsigned number, std::int64_t value) {
 std::string field(unsigned number, const std::string& text) {
   return varint(number << 3 | 2) + varint(text.size()) + text;
 }
-// Every answer begins with a header of less than 128 bytes.
+// Skips the response header, which is always shorter than 128 bytes.
 std::string after_header(const std::string& answer) {
   return answer.substr(2 + static_cast<std::size_t>(answer.at(1)));
 }
 
-// Thread-safe.
+// A minimal gRPC client. Thread-safe.
 class Grpc {
  public:
   using Answered = std::function<void(const std::string& message)>;
@@ -63,7 +63,7 @@ class Grpc {
     nghttp2_session_del(session_);
   }
 
-  // `shared`: the number of a stream that stays open for further messages; it is opened if this is 0.
+  // If `shared` is not null, the call uses that long-lived stream, opening it first if the id is 0.
   void call(std::string_view path, const std::string& message, Answered done,
             std::int32_t* shared = nullptr) {
     const std::lock_guard lock(mutex_);
@@ -109,7 +109,7 @@ class Grpc {
     if (stream.out.empty() && !stream.stays_open) *flags |= NGHTTP2_DATA_FLAG_EOF;
     return size == 0 ? ssize_t{NGHTTP2_ERR_DEFERRED} : static_cast<ssize_t>(size);
   }
-  // A message stands behind five bytes, the last of which is its length.
+  // Each message has a five-byte prefix, whose last byte is the length of these short messages.
   static int on_data(nghttp2_session*, std::uint8_t, std::int32_t id, const std::uint8_t* data,
                      std::size_t size, void* self) {
     Stream& stream = static_cast<Grpc*>(self)->streams_.at(id);
@@ -125,7 +125,7 @@ class Grpc {
   }
   static int on_close(nghttp2_session*, std::int32_t id, std::uint32_t, void* self) {
     if (!static_cast<Grpc*>(self)->streams_.extract(id).mapped().waiting.empty())
-      stop("etcd has refused a call: see its log");
+      stop("etcd rejected a call; see its log");
     return 0;
   }
   void flush() {
@@ -140,13 +140,13 @@ class Grpc {
     for (ssize_t size = 0; (size = ::recv(socket_.impl()->sockfd(), bytes, sizeof bytes, 0)) > 0;) {
       const std::lock_guard lock(mutex_);
       if (nghttp2_session_mem_recv(session_, bytes, static_cast<std::size_t>(size)) < 0)
-        stop("etcd's answer cannot be read");
+        stop("cannot parse the response from etcd");
       flush();
     }
   }
 
   Poco::Net::StreamSocket socket_;
-  std::recursive_mutex mutex_;  // guards the session and its streams. Who is answered may call again
+  std::recursive_mutex mutex_;  // guards session_ and streams_; callbacks may call again
   nghttp2_session* session_ = nullptr;
   std::map<std::int32_t, Stream> streams_;
   std::thread reader_;
@@ -167,7 +167,7 @@ class Etcd final : public LockService {
         grpc_.emplace(port);
       } catch (const Poco::Exception&) {
         if (attempt == 200)
-          stop("etcd does not answer: is Debian's etcd-server installed? See " + dir_ + "/log");
+          stop("cannot connect to etcd; check that etcd-server is installed, and see " + dir_ + "/log");
         std::this_thread::sleep_for(std::chrono::milliseconds(100));
       }
     }
@@ -186,7 +186,7 @@ class Etcd final : public LockService {
   }
   void renew(Holder& holder, Done done) override {
     const auto renewed = [done](const std::string& answer) {
-      if (!answer.ends_with(field(3, lease_s))) stop("etcd has not renewed a lease");
+      if (!answer.ends_with(field(3, lease_s))) stop("etcd did not renew a lease");
       done();
     };
     grpc_->call("/etcdserverpb.Lease/LeaseKeepAlive", field(1, holder.lease), renewed, &renewals_);
@@ -195,7 +195,7 @@ class Etcd final : public LockService {
     grpc_->call("/v3lockpb.Lock/Lock", field(1, holder.name) + field(2, holder.lease),
                 [&holder, done](const std::string& answer) {
                   holder.key = after_header(answer).substr(2);
-                  if (!holder.key.starts_with(holder.name)) stop("etcd has granted another lock");
+                  if (!holder.key.starts_with(holder.name)) stop("etcd granted the wrong lock");
                   done();
                 });
   }
@@ -208,7 +208,7 @@ class Etcd final : public LockService {
   pid_t process_ = 0;
   std::optional<Grpc> grpc_;
   std::int64_t leases_ = 0;
-  std::int32_t renewals_ = 0;  // their stream
+  std::int32_t renewals_ = 0;  // stream id
 };
 
 }  // namespace

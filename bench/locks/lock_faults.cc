@@ -1,5 +1,5 @@
-// Clients of the SDK take locks from three real nodes, which are killed, paused and cut off from each other. The history of
-// each lock must be that of a mutex with rising tokens. Before that, a leader is killed while many locks are held.
+// Checks named locks while three real nodes are killed, paused and partitioned. The history of each lock must
+// be that of a mutex with increasing tokens. Also checks that a leader change preserves many held locks.
 #include <csignal>
 #include <deque>
 #include <mutex>
@@ -20,7 +20,8 @@ namespace {
 using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
 
-// Nodes reach each other through relays. Clients reach them directly, and so may talk to a leader that is cut off.
+// Nodes connect to each other through relays. Clients connect directly, so they can reach a partitioned
+// leader.
 class Cell {
  public:
   static constexpr std::size_t size = 3;
@@ -57,7 +58,7 @@ class Cell {
 
  public:
   std::optional<Processes> nodes;
-  // Nothing reaches the first of these, and nothing leaves the second. `size`: there is no such node.
+  // The nodes whose inbound and outbound peer traffic is blocked, or `size` for none.
   std::atomic<std::size_t> deaf{size};
   std::atomic<std::size_t> mute{size};
 
@@ -83,7 +84,8 @@ void change_leader_under(Cell& cell, std::size_t count) {
   const std::size_t leader = cell.nodes->leader();
   cell.nodes->kill(leader);
   (void)cell.nodes->leader();
-  // They are checked now, and again when only the new leader's renewals can have kept them.
+  // Check immediately, and again after a full lease, when only renewals by the new leader can have kept the
+  // locks.
   for (const auto at : {Clock::now(), Clock::now() + lease * 6 / 5}) {
     std::this_thread::sleep_until(at);
     for_each_of(count, [&](std::size_t nth) {
@@ -93,18 +95,19 @@ void change_leader_under(Cell& cell, std::size_t count) {
   }
   cell.nodes->start(leader);
   for_each_of(count, [&](std::size_t nth) { held[nth].reset(); });
-  fmt::print("the leader was killed while {} locks were held: none was lost, none was granted twice\n",
+  fmt::print("killed the leader with {} locks held: none lost, none granted twice\n",
              count);
 }
 
-// More threads of one process wait than a connection may have calls under way. Its renewals must get through all the same.
+// Checks that renewals get through when a process has more waiters than its connection allows calls in
+// flight.
 void wait_in_a_crowd(Cell& cell) {
   constexpr std::size_t count = 1'200;
   client one(cell.options(30s));
   lock first = one.lock("crowded");
   std::vector<std::jthread> threads(count);
   for (std::jthread& each : threads) each = std::jthread([&] { (void)one.lock("crowded", {.wait = 200s}); });
-  wait_until("all of them wait",
+  wait_until("all threads are waiting",
              [&] { return cell.nodes->metric(cell.nodes->leader(), "vow_locks_waiting") == count; });
   wait_until("the lease is renewed", [&, before = first.time_left()]() mutable {
     const auto left = first.time_left();
@@ -112,26 +115,28 @@ void wait_in_a_crowd(Cell& cell) {
   });
   first.release();
   threads.clear();
-  fmt::print("{} threads of one process waited for one lock, and all were served\n", count);
+  fmt::print("{} threads of one process waited for one lock, and all acquired it\n", count);
 }
 
 class History {
  public:
-  // `held_at`: the last moment at which its client believed to hold it. Its release, or its loss, takes effect later.
+  // Records a grant. `held_at` is the last time at which the client believed that it held the lock; the
+  // release or loss takes effect after that.
   void add(const lock& of, Clock::time_point asked, Clock::time_point answered, Clock::time_point held_at) {
     const std::lock_guard guard(mutex_);
     if (!holds_[of.name()].emplace(of.token(), Hold{asked, answered, held_at}).second)
-      stop("a token was given twice");
+      stop("a token was issued twice");
     ++grants;
   }
-  // Tokens allow one order only, so no search is needed: each grant and each release is put as early as it can be.
+  // Tokens determine the order, so no search is needed: each grant and release is linearized as early as
+  // possible.
   void check_linearizable() const {
     for (const auto& [name, holds] : holds_) {
       Clock::time_point free_from;
       for (const auto& [token, hold] : holds) {
         if (free_from > hold.answered)
           stop(fmt::format(
-              "not linearizable: {} was granted under token {} before an earlier holder was through", name,
+              "not linearizable: {} was granted with token {} while an earlier holder still held it", name,
               token));
         free_from = std::max({free_from, hold.asked, hold.held_at});
       }
@@ -147,7 +152,7 @@ class History {
   std::map<std::string, std::map<std::uint64_t, Hold>> holds_;
 };
 
-// One of the names is held for seconds, so that faults meet a holder.
+// Acquires and releases one lock. The lock "long" is held for seconds, so that faults occur while it is held.
 void hold_once(client& of, Random& random, History& history, bool for_long) {
   const std::string name = for_long ? "long" : fmt::format("short/{}", random.below(2));
   const auto asked = Clock::now();
@@ -156,7 +161,7 @@ void hold_once(client& of, Random& random, History& history, bool for_long) {
   const auto until = answered + std::chrono::milliseconds(random.below(for_long ? 4'000 : 5));
   try {
     if (!for_long && random.chance(0.2)) {
-      // If it is granted while the first is held, the check finds that.
+      // If this is granted while the first is held, the linearizability check fails.
       const auto again = of.try_lock(name, {.wait = 0s});
       again ? history.add(*again, answered, Clock::now(), answered) : void(++history.reentries_refused);
     }
@@ -172,7 +177,7 @@ void hold_once(client& of, Random& random, History& history, bool for_long) {
   history.add(held, asked, answered, held_at);
 }
 
-// Returns what it has done.
+// Injects and then heals one fault. Returns the name of its counter.
 const char* harm(Cell& cell, Random& random, std::size_t nth) {
   Processes& nodes = *cell.nodes;
   const std::size_t victim = random.chance(0.8) ? nodes.leader() : random.below(Cell::size);
@@ -200,7 +205,7 @@ const char* harm(Cell& cell, Random& random, std::size_t nth) {
     default:
       for (std::size_t each = 0; each < Cell::size; ++each) nodes.kill(each);
       for (std::size_t each = 0; each < Cell::size; ++each) nodes.start(each);
-      return "kills_of_all";
+      return "cluster_kills";
   }
 }
 
@@ -238,11 +243,11 @@ void run(const Flags& flags) {
   for (std::jthread& each : clients) each.request_stop();
   clients.clear();
   history.check_linearizable();
-  wait_until("no lock is left",
+  wait_until("all locks are released",
              [&] { return cell.nodes->metric(cell.nodes->leader(), "vow_locks_held") == 0; });
 
   std::string json = fmt::format(
-      R"({{"bench":"lock_faults","linearizable":true,"grants":{},"lost":{},"reentries_refused":{},"not_granted":{})",
+      R"({{"bench":"lock_faults","linearizable":true,"grants":{},"lost":{},"reentries_rejected":{},"not_granted":{})",
       history.grants.load(), history.lost.load(), history.reentries_refused.load(), history.failed.load());
   for (const auto& [name, count] : faults) json += fmt::format(R"(,"{}":{})", name, count);
   finish(json + "}", flags.text("json"));

@@ -1,6 +1,7 @@
-// Two processes count in a database under one lock: one transaction reads the count, and a later one writes the next. The
-// holder is stopped (SIGSTOP) at a random moment until its lease is over. It never asks whether it still holds the lock, so
-// only the database stands in its way. With VOW_MYSQLD, that server takes MariaDB's place.
+// Checks fencing. Two processes increment a counter under one lock, reading it in one transaction and writing
+// it in another. The holder is paused (SIGSTOP) at a random time until its lease expires. It never checks
+// whether it still holds the lock, so only the database's fence can stop it. Uses MySQL instead of MariaDB if
+// VOW_MYSQLD is set.
 #include <array>
 #include <atomic>
 #include <csignal>
@@ -23,7 +24,7 @@ using namespace std::chrono_literals;
 
 constexpr auto lease = 200ms;
 
-// In memory that all three processes share.
+// State in memory shared by all three processes.
 struct Board {
   std::atomic<pid_t> holder{0};
   std::atomic<std::uint64_t> written{0};
@@ -43,7 +44,7 @@ void count_in(const Database& in, std::uint16_t coordinator, Board& board) {
     board.holder = ::getpid();
     const auto fenced = [&](const std::string& sql) {
       return one.run("count", [&](tx& work) {
-        if (held.token() / 1'000 % 2 == 0) (void)work.xid();  // then it commits in two phases
+        if (held.token() / 1'000 % 2 == 0) (void)work.xid();  // forces a two-phase commit
         db->fence(work, held.name(), held.token());
         return Database::ask(db->enlist(work), sql);
       });
@@ -68,18 +69,19 @@ std::string pause_holders(const char* name, std::uint16_t coordinator, std::size
       *new (::mmap(nullptr, sizeof(Board), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0)) Board;
   std::array<pid_t, 2> workers{};
   for (pid_t& each : workers) {
-    if ((each = ::fork()) < 0) stop("a process cannot be made");
+    if ((each = ::fork()) < 0) stop("fork failed");
     if (each > 0) continue;
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     count_in(in, coordinator, board);
     ::_exit(0);
   }
 
-  // A holder that is stopped within a transaction keeps the next one waiting, and is not refused.
+  // A holder paused inside a transaction blocks its successor and is not fenced, so extra pauses may be
+  // needed.
   Random random(std::random_device{}());
   std::size_t pauses = 0;
   for (; pauses < wanted || (board.refused == 0 && pauses < wanted + 100); ++pauses) {
-    wait_until("both count", [&, then = board.written.load()] { return board.written >= then + 2; });
+    wait_until("the counter advances", [&, then = board.written.load()] { return board.written >= then + 2; });
     std::this_thread::sleep_for(std::chrono::microseconds(random.below(20'000)));
     const pid_t holder = board.holder;
     ::kill(holder, SIGSTOP);
@@ -88,17 +90,17 @@ std::string pause_holders(const char* name, std::uint16_t coordinator, std::size
   }
   board.is_over = true;
   for (const pid_t each : workers)
-    if (int status = 0; ::waitpid(each, &status, 0) != each || status != 0) stop("a process has failed");
+    if (int status = 0; ::waitpid(each, &status, 0) != each || status != 0) stop("a worker process failed");
 
   if (in.outside("select count(distinct n) from counted") != std::to_string(board.written) ||
       in.outside("select count(*) from (select token - lag(token) over (order by n) as rise from counted) as "
                  "rises where rise <= 0") != "0")
-    stop(fmt::format("{} has taken a write under an old token", name));
-  if (board.refused == 0) stop("no holder was replaced while it was stopped, so nothing is shown");
-  fmt::print("{}: {} pauses, {} writes in the order of their tokens, {} old holders refused\n", name, pauses,
+    stop(fmt::format("{} accepted a write with a stale token", name));
+  if (board.refused == 0) stop("inconclusive: no paused holder was ever fenced");
+  fmt::print("{}: {} pauses, {} writes in token order, {} stale holders fenced\n", name, pauses,
              board.written.load(), board.refused.load());
   std::fflush(stdout);
-  return fmt::format(R"(,"{}":{{"pauses":{},"written":{},"refused":{}}})", name, pauses, board.written.load(),
+  return fmt::format(R"(,"{}":{{"pauses":{},"written":{},"fenced":{}}})", name, pauses, board.written.load(),
                      board.refused.load());
 }
 

@@ -1,5 +1,5 @@
-// One durable node that grants locks, and one connection to it. `done` is called on the connection's thread. Any failure
-// ends the benchmark.
+// Interface to a single durable lock server over one connection. Callbacks run on the connection's thread.
+// Any failure exits the benchmark.
 #pragma once
 
 #include <cstdint>
@@ -11,9 +11,9 @@ namespace vow::bench {
 
 struct Holder {
   std::int64_t lease = 0;
-  std::string name;         // of the lock that it wants
-  std::int64_t number = 0;  // Vow's name for its last request
-  std::string key;          // etcd's
+  std::string name;         // the lock to acquire
+  std::int64_t number = 0;  // Vow: the number of the last request
+  std::string key;          // etcd: the key of the held lock
 };
 
 class LockService {
@@ -28,7 +28,7 @@ class LockService {
   virtual void release(Holder& holder, Done done) = 0;
 };
 
-// Starts the program `etcd` with its default settings, and its data in `dir`.
+// Starts `etcd` with default settings and its data in `dir`.
 [[nodiscard]] std::unique_ptr<LockService> start_etcd(const std::string& dir);
 
 }  // namespace vow::bench

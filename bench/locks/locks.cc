@@ -1,5 +1,5 @@
-// Named locks of one durable node, beside those of one etcd on the same disk, in turns. Each client has a lease of its own,
-// and makes its next call as soon as the last is answered. Both sides start anew for each workload.
+// Compares the named locks of one durable node with those of one etcd node on the same disk, alternately.
+// Each client has its own lease and runs in a closed loop. Both servers are restarted for each workload.
 #include <atomic>
 #include <mutex>
 
@@ -20,7 +20,7 @@ class VowLocks final : public LockService {
  public:
   explicit VowLocks(const std::string& dir)
       : node_(dir, 1), channel_(reactor_, {.port = node_.client_port(0)}) {
-    wait_until("Vow takes leases", [&] { return client_.open_lease(new_lease(), patience).ok(); });
+    wait_until("Vow grants a lease", [&] { return client_.open_lease(new_lease(), patience).ok(); });
   }
   void open_lease(Holder& holder, Done done) override {
     client_.open_lease(new_lease(), patience, [&holder, done](const auto& answer) {
@@ -82,7 +82,7 @@ struct Workload {
   const char* words;
   std::size_t clients = 0;
   bool has_one_name = false;
-  std::size_t held_each = 0;  // if they hold some, they only renew
+  std::size_t held_each = 0;  // if nonzero, clients hold this many locks and only renew their leases
 };
 
 class Clients {
@@ -97,7 +97,7 @@ class Clients {
     }
   }
 
-  // A turn counts from when each client has been served once.
+  // Measurement starts after as many operations as there are clients.
   Load load() {
     return {.start =
                 [this] {
@@ -105,12 +105,12 @@ class Clients {
                   goes_on_ = true;
                   busy_ = holders_.size();
                   for (Holder& each : holders_) next(each, false);
-                  wait_until("all are served", [&] { return done_ >= before + holders_.size(); });
+                  wait_until("the warm-up completes", [&] { return done_ >= before + holders_.size(); });
                 },
             .stop =
                 [this] {
                   goes_on_ = false;
-                  wait_until("all are through", [&] { return busy_ == 0; });
+                  wait_until("all clients stop", [&] { return busy_ == 0; });
                 },
             .done = [this] { return done_.load(); }};
   }
@@ -123,7 +123,7 @@ class Clients {
   void for_all(void (LockService::*call)(Holder&, LockService::Done)) {
     busy_ = holders_.size();
     for (Holder& each : holders_) (*at_.*call)(each, [this] { --busy_; });
-    wait_until("all are answered", [&] { return busy_ == 0; });
+    wait_until("all calls complete", [&] { return busy_ == 0; });
   }
   void next(Holder& holder, bool is_timed) {
     const auto done = [this, &holder, is_timed, begun = Clock::now()] {
@@ -139,7 +139,7 @@ class Clients {
 
   const Workload work_;
   std::vector<Holder> holders_;
-  std::vector<double> took_ms_;  // of the connection's thread, while some are busy
+  std::vector<double> took_ms_;  // owned by the connection's thread while busy_ > 0
   std::atomic<bool> goes_on_{false};
   std::atomic<std::size_t> busy_{0};
   std::atomic<std::uint64_t> done_{0};
@@ -148,7 +148,7 @@ class Clients {
 
 void run(const Flags& flags) {
   constexpr std::size_t pairs = 5;
-  constexpr Workload workloads[] = {{"alone", "acquire and release, one client", 1},
+  constexpr Workload workloads[] = {{"single_client", "acquire and release, one client", 1},
                                     {"uncontended", "acquire and release, 256 clients", 256},
                                     {"hot", "one name, 1,000 waiters", 1'000, true},
                                     {"renewals", "renewals, 10,000 locks of 1,000 leases", 1'000, false, 10}};

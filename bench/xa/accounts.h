@@ -1,8 +1,8 @@
-// Where money is kept: a database in which Vow's transactions and bare ones do the same work.
+// A database of accounts on which Vow and a baseline run the same work.
 //
-// One side is a resource of a client. The other is what a careful engineer writes by hand for lack of a
-// coordinator: the same statement on the same server, a connection for each thread, no round trip too many.
-// Who bears the loss when that one dies between two commits is not asked here.
+// The baseline is hand-written two-phase commit without a coordinator: the same statement on the same server,
+// one connection per thread, and no unnecessary round trips. It does not recover from a crash between its two
+// commits.
 #pragma once
 
 #include <cstddef>
@@ -15,16 +15,16 @@
 
 namespace vow::bench {
 
-// More rows than threads will ever meet in: each works on its own.
+// Large enough to give each thread its own rows.
 inline constexpr std::size_t accounts_max = 64'000;
 
-// What a database has used since it was started.
+// Resources that a database has consumed since it started.
 struct Spent {
-  double cpu_s = 0;  // of its server; of a library: none, it is its process's
+  double cpu_s = 0;  // server CPU time; 0 for an embedded database
   std::uint64_t syncs = 0;
 };
 
-// The part of a bare transaction in one database, on a connection of its own. For one thread.
+// One branch of a baseline transaction, with its own connection. Not thread-safe.
 class BareBranch {
  public:
   virtual ~BareBranch() = default;
@@ -38,15 +38,16 @@ class Accounts {
   virtual ~Accounts() = default;
 
   [[nodiscard]] virtual std::unique_ptr<BareBranch> connect() = 0;
-  // From now on until leave(), work() may be called, on as many threads as the constructor was told.
+  // Registers the database as a resource. Until leave(), work() may be called from as many threads as were
+  // passed to the constructor.
   virtual void serve(client& of, const std::string& name) = 0;
   virtual void leave() = 0;
   virtual void work(tx& in, std::size_t account, int amount) = 0;
 
   [[nodiscard]] virtual Spent spent() = 0;
-  // Of all accounts. It began as 0.
+  // Returns the sum of all balances, which is initially 0.
   [[nodiscard]] virtual std::int64_t sum() = 0;
-  // Transactions that are prepared now.
+  // Returns the number of currently prepared transactions.
   [[nodiscard]] virtual std::size_t prepared() = 0;
 };
 

@@ -73,7 +73,7 @@ class MariadbAccounts : public Accounts {
   }
 
   Spent spent() override {
-    // Of the log and of all else: since 10.8 the log's alone are not counted.
+    // Counts all InnoDB syncs, because MariaDB 10.8 and later have no separate counter for the log.
     const auto row = ask("SHOW GLOBAL STATUS LIKE 'Innodb_data_fsyncs'");
     return {cpu_seconds_of_server(server_.process()), std::stoull(row.at(0).at(1))};
   }

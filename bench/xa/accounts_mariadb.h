@@ -1,4 +1,5 @@
-// Accounts in MariaDB, or in MySQL if VOW_MYSQLD names its program, on a server of their own that keeps what it says: innodb_flush_log_at_trx_commit = 1.
+// Accounts on a private, durable (innodb_flush_log_at_trx_commit = 1) MariaDB server, or MySQL if VOW_MYSQLD
+// is set.
 #pragma once
 
 #include <memory>

@@ -14,7 +14,7 @@
 namespace vow::bench {
 namespace {
 
-// Both sides' connections have it: planned once, a round trip.
+// Both sides use the same prepared statement, so an update takes one round trip.
 std::unique_ptr<pqxx::connection> connect_to(const std::string& dsn) {
   auto connection = std::make_unique<pqxx::connection>(dsn);
   connection->prepare("move", "update account set balance = balance + $1 where id = $2");

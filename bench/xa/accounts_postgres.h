@@ -1,4 +1,4 @@
-// Accounts in PostgreSQL, on a server of their own that keeps what it says: fsync and synchronous_commit on.
+// Accounts on a private, durable (fsync and synchronous_commit on) PostgreSQL server.
 #pragma once
 
 #include <memory>

@@ -15,7 +15,7 @@
 namespace vow::bench {
 namespace {
 
-// The one connection of the bare side, planned once.
+// The baseline's single connection, with prepared statements.
 class BareConnection {
  public:
   BareConnection(const std::string& path, const char* vfs) {
@@ -73,13 +73,13 @@ class BareConnection {
   }
 
   sqlite3* connection_ = nullptr;
-  std::mutex mutex_;  // guards the connection's use
+  std::mutex mutex_;  // guards the connection
   sqlite3_stmt* begin_ = nullptr;
   sqlite3_stmt* move_ = nullptr;
   sqlite3_stmt* commit_ = nullptr;
 };
 
-// There is nothing to prepare: the work is committed at once.
+// Commits in work(), because SQLite cannot prepare.
 class BareOnSqlite : public BareBranch {
  public:
   explicit BareOnSqlite(BareConnection& on) : on_(on) {}
@@ -99,7 +99,7 @@ class SqliteAccounts : public Accounts {
   void serve(client& of, const std::string& name) override {
     sqlite::options how;
     how.vfs = counter_.vfs();
-    how.wait_max = std::chrono::seconds(20);  // for all the other threads, one after the other
+    how.wait_max = std::chrono::seconds(20);  // may queue behind all other threads
     served_.emplace(of, name, vows_file_, how);
   }
   void leave() override { served_.reset(); }
@@ -118,13 +118,13 @@ class SqliteAccounts : public Accounts {
   }
 
  private:
-  // While nobody else of this process has it open.
+  // Call only while this process has no other connection to the file.
   [[nodiscard]] std::int64_t in_vows_file(const std::string& question) {
     return BareConnection(vows_file_, counter_.vfs()).ask(question);
   }
 
   const testing::TemporaryDirectory folder_;
-  // A file for each side, since two connections of one process to one file are not safe.
+  // Each side has its own file, because two connections from one process to one file are unsafe.
   const std::string vows_file_ = folder_.path() + "/vow";
   SyncCounter counter_;
   BareConnection bare_{folder_.path() + "/bare", counter_.vfs()};

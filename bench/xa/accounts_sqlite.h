@@ -1,8 +1,7 @@
 // Accounts in a SQLite file: WAL, synchronous = FULL.
 //
-// SQLite has no prepared state. So the bare side commits a plain local transaction here, and another one
-// there: half of it may be lost, which Vow's side rules out. It is no equal promise, only the least that
-// durable writes in two files cost. Both sides use one connection, as one process should.
+// SQLite has no prepared state, so the baseline commits two independent local transactions. Unlike Vow it is
+// not atomic; it is only a lower bound for durable writes to two files. Each side uses a single connection.
 #pragma once
 
 #include <memory>

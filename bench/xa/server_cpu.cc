@@ -15,10 +15,10 @@ namespace {
 
 struct Used {
   pid_t parent = -1;
-  double ticks = 0;  // with those of children that have ended
+  double ticks = 0;  // includes exited children
 };
 
-// See proc(5): what follows the name, which may hold anything but its last parenthesis.
+// Parses the fields after the process name, which may itself contain parentheses. See proc(5).
 Used used_by(pid_t process) {
   std::ifstream file("/proc/" + std::to_string(process) + "/stat");
   std::string line;

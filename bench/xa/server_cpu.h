@@ -1,12 +1,13 @@
-// Processor time of a server: its process, and those that it has forked.
+// CPU time measurement.
 #pragma once
 
 #include <sys/types.h>
 
 namespace vow::bench {
 
+// Returns the CPU time of a process and its children.
 [[nodiscard]] double cpu_seconds_of_server(pid_t process);
-// This process.
+// Returns the CPU time of this process.
 [[nodiscard]] double cpu_seconds();
 
 }  // namespace vow::bench

@@ -12,10 +12,10 @@ namespace {
 
 sqlite3_vfs& original() { return *sqlite3_vfs_find("unix"); }
 
-// SQLite allots room for it behind its own file.
+// Per-file state, stored directly after SQLite's own file object.
 struct Behind {
   std::atomic<std::uint64_t>* syncs = nullptr;
-  const sqlite3_io_methods* methods = nullptr;  // its own; journals have others than databases
+  const sqlite3_io_methods* methods = nullptr;  // the original methods, which differ for journals and databases
   sqlite3_io_methods counted{};
 };
 Behind& behind(sqlite3_file* file) {
@@ -31,7 +31,7 @@ SyncCounter::SyncCounter() : vfs_(original()) {
   vfs_.szOsFile += static_cast<int>(sizeof(Behind));
   vfs_.pAppData = this;
   vfs_.xOpen = open;
-  VOW_CHECK(sqlite3_vfs_register(&vfs_, 0) == SQLITE_OK, "{} was not registered", name_);
+  VOW_CHECK(sqlite3_vfs_register(&vfs_, 0) == SQLITE_OK, "cannot register VFS {}", name_);
 }
 
 SyncCounter::~SyncCounter() { sqlite3_vfs_unregister(&vfs_); }

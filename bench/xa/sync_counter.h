@@ -1,4 +1,4 @@
-// Counts how often SQLite makes files durable: a file system that is SQLite's own but for that.
+// A SQLite VFS wrapper that counts syncs.
 #pragma once
 
 #include <atomic>
@@ -9,7 +9,7 @@
 
 namespace vow::bench {
 
-// Outlives the connections that use it.
+// Must outlive the connections that use it.
 class SyncCounter {
  public:
   SyncCounter();
@@ -17,7 +17,7 @@ class SyncCounter {
   SyncCounter(const SyncCounter&) = delete;
   SyncCounter& operator=(const SyncCounter&) = delete;
 
-  // Of the file system, as sqlite3_open_v2() takes it.
+  // Returns the VFS name for sqlite3_open_v2().
   [[nodiscard]] const char* vfs() const { return name_.c_str(); }
   [[nodiscard]] std::uint64_t syncs() const { return syncs_.load(std::memory_order_relaxed); }
 

@@ -17,14 +17,15 @@ using std::chrono::milliseconds;
 
 enum class Phase : std::uint8_t { warming_up, measured, over };
 
-// What the threads of a turn share.
+// State shared by the threads of one interval.
 struct Turn {
   const Transactions& transact;
   std::atomic<Phase> phase{Phase::warming_up};
   std::atomic<std::uint64_t> done{0};
 };
 
-// Those that began and ended while it was measured.
+// Runs transactions until the interval ends. Returns the latencies of those entirely within the measured
+// phase.
 Latencies repeat(Turn& turn, std::size_t thread) {
   Latencies latencies;
   try {
@@ -73,7 +74,7 @@ Measured measure(const Side& side, std::size_t threads, milliseconds warm_up, mi
   return measured;
 }
 
-// The turns of one side.
+// The samples of one side.
 struct Taken {
   std::vector<double> per_second;
   std::vector<double> p50;
@@ -119,7 +120,8 @@ Versus compare(const Side& ours, const Side& bare, std::size_t threads, std::siz
           *std::max_element(all.begin(), all.end())};
 }
 
-// PostgreSQL counts a session's syncs about a second later: the first ones are those of before, and as many.
+// PostgreSQL reports a session's syncs about a second late. After a long enough warm-up, the syncs carried
+// into the measurement make up for those missed at its end.
 Cost cost_of(const Side& side, std::size_t threads, milliseconds length) {
   const Measured all = measure(side, threads, std::max(length / 3, milliseconds(1'500)), length);
   const auto of_one = [&](double whole) { return whole / static_cast<double>(all.done); };

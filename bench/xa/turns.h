@@ -1,4 +1,5 @@
-// Two sides that do the same transactions, in turns within one run, so that both meet the same machine.
+// Compares two implementations of a transaction by alternating between them, so that both see the same
+// machine conditions.
 #pragma once
 
 #include <chrono>
@@ -9,7 +10,7 @@
 
 namespace vow::bench {
 
-// Processor time and syncs since some moment in the past.
+// Cumulative CPU time and sync counts.
 struct Used {
   double here_s = 0;
   double servers_s = 0;
@@ -17,7 +18,7 @@ struct Used {
   std::uint64_t coordinator_syncs = 0;
 };
 
-// Does the nth transaction of a thread; returns once it is committed.
+// Runs a thread's transaction number `index` and returns once it has committed.
 using Transactions = std::function<void(std::size_t thread, std::uint64_t nth)>;
 
 struct Side {
@@ -35,17 +36,17 @@ struct Figures {
 struct Versus {
   Figures ours;
   Figures bare;
-  double ratio = 0;  // of transactions/s: the median of the ratios of neighbouring turns
+  double ratio = 0;  // median throughput ratio over all rounds
   double p50_ratio = 0;
-  double lowest = 0;  // of the ratios
+  double lowest = 0;  // range of the ratios
   double highest = 0;
 };
 
-// Who goes first alternates.
+// Measures both sides in each round, alternating which runs first.
 [[nodiscard]] Versus compare(const Side& ours, const Side& bare, std::size_t threads, std::size_t rounds,
                              std::chrono::milliseconds turn);
 
-// Of one transaction.
+// The cost per transaction.
 struct Cost {
   double here_us = 0;
   double servers_us = 0;

@@ -19,7 +19,7 @@ using std::chrono::milliseconds;
 
 constexpr std::size_t rounds = 7;
 
-// Everything that one side or the other does: databases, clients and the coordinator.
+// The coordinator and databases whose resource usage is measured.
 class Machine {
  public:
   Machine(Accounts& from, Accounts& to) : from_(from), to_(to) {}
@@ -48,7 +48,7 @@ class Machine {
   testing::CellInProcess cell_{1, folder_.path()};
 };
 
-// The thread's own account, each time another one.
+// Returns one of the thread's own accounts, a different one each time.
 std::size_t account(std::size_t thread, std::size_t threads, std::uint64_t nth) {
   const std::size_t own = accounts_max / threads;
   return thread * own + nth * 7'919 % own;
@@ -94,7 +94,7 @@ void print(const std::string& what, double vow, double bare, double ratio) {
 
 void print(std::size_t threads, const Versus& v) {
   const std::string who = threads == 1 ? "1 thread" : fmt::format("{} threads", threads);
-  fmt::print("{}: of {} pairs of turns, the ratio was {:.3f} to {:.3f}\n", who, rounds, v.lowest, v.highest);
+  fmt::print("{}: {} rounds, throughput ratio {:.3f} to {:.3f}\n", who, rounds, v.lowest, v.highest);
   print(who + ", transactions/s", v.ours.per_second, v.bare.per_second, v.ratio);
   print(who + ", p50 (us)", v.ours.p50, v.bare.p50, v.p50_ratio);
   print(who + ", p99 (us)", v.ours.p99, v.bare.p99, v.ours.p99 / v.bare.p99);
@@ -105,10 +105,10 @@ void print(const Cost& ours, const Cost& bare) {
   const auto line = [](const std::string& what, double one, double other) {
     print(what, one, other, other > 0 ? one / other : 0);
   };
-  line("processor, clients and coordinator (us)", ours.here_us, bare.here_us);
-  line("processor, database servers (us)", ours.servers_us, bare.servers_us);
-  line("syncs of databases", ours.database_syncs, bare.database_syncs);
-  line("syncs of the coordinator", ours.coordinator_syncs, bare.coordinator_syncs);
+  line("CPU, clients and coordinator (us)", ours.here_us, bare.here_us);
+  line("CPU, database servers (us)", ours.servers_us, bare.servers_us);
+  line("database syncs", ours.database_syncs, bare.database_syncs);
+  line("coordinator syncs", ours.coordinator_syncs, bare.coordinator_syncs);
 }
 
 std::string json(const Figures& figures, const std::string& prefix) {
@@ -128,7 +128,7 @@ std::string json(const Cost& cost, const std::string& prefix) {
 void check_nothing_is_left(Accounts& from, Accounts& to) {
   const std::int64_t sum = from.sum() + to.sum();
   const std::size_t prepared = from.prepared() + to.prepared();
-  if (sum != 0 || from.sum() == 0) stop(fmt::format("money was moved wrongly: {} is left over", sum));
+  if (sum != 0 || from.sum() == 0) stop(fmt::format("balances sum to {}, or no transfer committed", sum));
   if (prepared != 0) stop(fmt::format("{} branches are left prepared", prepared));
 }
 
@@ -137,7 +137,7 @@ void check_nothing_is_left(Accounts& from, Accounts& to) {
 TwoBranchesOptions TwoBranchesOptions::parse(int count, char** arguments) {
   const Flags flags(count, arguments, {{"seconds", "60"}, {"threads", "32"}});
   const std::size_t threads = flags.count("threads");
-  if (threads > 500) stop("--threads takes at most 500");
+  if (threads > 500) stop("--threads must be at most 500");
   return {flags.seconds(), threads, flags.text("json")};
 }
 

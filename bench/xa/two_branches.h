@@ -1,7 +1,7 @@
-// Transactions of two branches, by Vow and by bare hand, compared: what each of the xa benchmarks runs.
+// The driver of the xa benchmarks: compares two-branch transactions through Vow with the baseline.
 //
-// Each takes from an account in one database and gives to one in another, both of its thread's own, so that
-// none waits for another's rows. The coordinator is one durable node in this process.
+// Each transaction debits an account in one database and credits one in another. Threads use disjoint
+// accounts, so there is no row contention. The coordinator is one durable in-process node.
 #pragma once
 
 #include <memory>
@@ -19,8 +19,8 @@ struct TwoBranchesOptions {
   [[nodiscard]] static TwoBranchesOptions parse(int count, char** arguments);
 };
 
-// Prints the figures; the last line is one JSON object. Ends the program if money or transactions are left
-// over.
+// Prints the results, ending with one line of JSON. Exits with an error if the balances do not sum to zero or
+// a branch is left prepared.
 void compare_two_branches(const std::string& name, const TwoBranchesOptions& options, Accounts& from,
                           Accounts& to);
 

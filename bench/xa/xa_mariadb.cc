@@ -1,4 +1,4 @@
-// What does a transaction across two MariaDB servers cost with Vow, against the same work by hand?
+// Measures transactions across two MariaDB servers, with Vow and with hand-written two-phase commit.
 #include "bench/xa/accounts_mariadb.h"
 #include "bench/xa/two_branches.h"
 

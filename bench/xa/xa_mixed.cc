@@ -1,4 +1,4 @@
-// What does a transaction across PostgreSQL and MariaDB cost with Vow, against the same work by hand?
+// Measures transactions across PostgreSQL and MariaDB, with Vow and with hand-written two-phase commit.
 #include "bench/xa/accounts_mariadb.h"
 #include "bench/xa/accounts_postgres.h"
 #include "bench/xa/two_branches.h"

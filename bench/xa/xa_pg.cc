@@ -1,4 +1,4 @@
-// What does a transaction across two PostgreSQL servers cost with Vow, against the same work by hand?
+// Measures transactions across two PostgreSQL servers, with Vow and with hand-written two-phase commit.
 #include "bench/xa/accounts_postgres.h"
 #include "bench/xa/two_branches.h"
 

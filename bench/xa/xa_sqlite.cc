@@ -1,5 +1,5 @@
-// What does a transaction across two SQLite files cost with Vow, against the same work by hand? (See
-// accounts_sqlite.h: no equal promise.)
+// Measures transactions across two SQLite files, with Vow and with a non-atomic baseline (see
+// accounts_sqlite.h).
 #include "bench/xa/accounts_sqlite.h"
 #include "bench/xa/two_branches.h"
 
