@@ -1,4 +1,4 @@
-# The coordinator's image, and that of the example's services:
+# Builds the coordinator image and the image of the example's services:
 #
 #   docker build -f docker/Dockerfile -t vow .
 #   docker build -f docker/Dockerfile --target shop -t vow-shop .
@@ -20,9 +20,9 @@ COPY coordinator /src/coordinator
 COPY examples /src/examples
 RUN cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DVOW_BUILD_TESTS=OFF -DVOW_BUILD_EXAMPLES=ON \
  && cmake --build /build --target vow shop-orders shop-payments shop-inventory \
- && mkdir /made && cp /build/coordinator/cli/vow /build/examples/order-payment/shop-* /made/ && strip /made/*
+ && mkdir /out && cp /build/coordinator/cli/vow /build/examples/order-payment/shop-* /out/ && strip /out/*
 
-# What both have: libraries, and a user who owns nothing but the data.
+# The base of both images: runtime libraries and an unprivileged user that owns only the data directory.
 FROM debian:bookworm-slim AS runtime
 RUN apt-get update \
  && apt-get install -y --no-install-recommends \
@@ -36,23 +36,23 @@ WORKDIR /var/lib/vow
 VOLUME /var/lib/vow
 STOPSIGNAL SIGTERM
 
-# A service of the example: orders, payments, inventory or couriers, as the command says. The couriers are in Python.
+# The example's services. The command selects orders, payments, inventory or couriers; couriers needs Python.
 FROM runtime AS shop
 USER root
 RUN apt-get update \
  && apt-get install -y --no-install-recommends python3 \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /usr/share/doc
 USER vow
-COPY --from=build /made/shop-* /usr/local/bin/
+COPY --from=build /out/shop-* /usr/local/bin/
 COPY examples/order-payment/couriers/couriers.py /usr/local/bin/shop-couriers
 ENV LISTEN=0.0.0.0:7500
 EXPOSE 7500
 HEALTHCHECK --interval=5s --timeout=3s --start-period=20s CMD ["healthy", "7500", "/health"]
 CMD ["shop-orders"]
 
-# The coordinator. Everything is set by VOW_...: docs/configuration.md.
+# The coordinator. It is configured with VOW_* variables; see docs/configuration.md.
 FROM runtime AS vow
-COPY --from=build /made/vow /usr/local/bin/vow
+COPY --from=build /out/vow /usr/local/bin/vow
 ENV VOW_NODE_DATA=/var/lib/vow \
     VOW_CLIENT_LISTEN=0.0.0.0:7400 \
     VOW_PEER_LISTEN=0.0.0.0:7401 \

@@ -1,25 +1,25 @@
-# A cell of three coordinators, the shop of examples/order-payment on MariaDB, PostgreSQL and SQLite, and what watches them.
+# A three-node cluster, the shop of examples/order-payment on MariaDB, PostgreSQL and SQLite, and monitoring.
 #
 #   ./dev image && docker compose -p vow -f docker/compose.yaml up -d
 #   docker compose -p vow -f docker/compose.yaml run --rm audit
-#   docker compose -p vow -f docker/compose.yaml down            with --volumes it forgets everything
+#   docker compose -p vow -f docker/compose.yaml down            add --volumes to delete the data
 #
-# Everything is set by variables; docker/README.md has a table. All ports are on 127.0.0.1 of the host alone.
+# docker/README.md lists the variables. All ports are published on 127.0.0.1 only.
 
 x-logging: &logging
   driver: json-file
   options: {max-size: 10m, max-file: "3"}
 
-# What our own images need: nothing.
-x-bare: &bare
+# Vow's images need no privileges.
+x-unprivileged: &unprivileged
   restart: unless-stopped
   logging: *logging
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  stop_grace_period: 30s  # for what is in hand
+  stop_grace_period: 30s  # time to finish requests in flight
 
 x-coordinator: &coordinator
-  <<: *bare
+  <<: *unprivileged
   image: ${VOW_IMAGE:-vow}
   healthcheck: &ready
     test: [CMD, healthy, "7480", /readyz]
@@ -28,13 +28,13 @@ x-coordinator: &coordinator
     retries: 5
     start_period: 30s
 
-x-founders: &founders
+x-bootstrap: &bootstrap
   VOW_CLUSTER_INITIAL: coordinator-1:7401,coordinator-2:7401,coordinator-3:7401
   VOW_LOG_LEVEL: ${VOW_LOG_LEVEL:-info}
-  VOW_SAGAS_HTTP_HOSTS: couriers:7500
+  VOW_SAGAS_ALLOWED_HOSTS: couriers:7500
 
 x-service: &service
-  <<: *bare
+  <<: *unprivileged
   image: ${SHOP_IMAGE:-vow-shop}
   depends_on: &once-prepared
     coordinator-1: {condition: service_healthy}
@@ -51,8 +51,8 @@ x-service: &service
 x-participant: &participant
   VOW_ENDPOINTS: &coordinators coordinator-1:7400,coordinator-2:7400,coordinator-3:7400
 
-# What looks into all three databases: once before the services begin, and whenever somebody asks.
-x-looker: &looker
+# One-off commands that inspect the databases: `prepare` before the services start, and `audit` on demand.
+x-tool: &tool
   image: ${VOW_IMAGE:-vow}
   logging: *logging
   cap_drop: [ALL]
@@ -68,7 +68,7 @@ services:
   coordinator-1:
     <<: *coordinator
     environment:
-      <<: *founders
+      <<: *bootstrap
       VOW_NODE_NAME: coordinator-1
       VOW_CLIENT_ADVERTISE: coordinator-1:7400
       VOW_PEER_ADVERTISE: coordinator-1:7401
@@ -79,7 +79,7 @@ services:
   coordinator-2:
     <<: *coordinator
     environment:
-      <<: *founders
+      <<: *bootstrap
       VOW_NODE_NAME: coordinator-2
       VOW_CLIENT_ADVERTISE: coordinator-2:7400
       VOW_PEER_ADVERTISE: coordinator-2:7401
@@ -90,7 +90,7 @@ services:
   coordinator-3:
     <<: *coordinator
     environment:
-      <<: *founders
+      <<: *bootstrap
       VOW_NODE_NAME: coordinator-3
       VOW_CLIENT_ADVERTISE: coordinator-3:7400
       VOW_PEER_ADVERTISE: coordinator-3:7401
@@ -103,7 +103,7 @@ services:
     restart: unless-stopped
     stop_grace_period: 1m
     logging: *logging
-    # Prepared transactions are off unless asked for: as many as there may be connections.
+    # Prepared transactions are disabled by default. Allow one per connection.
     command: [postgres, -c, max_prepared_transactions=100, -c, max_connections=100]
     environment:
       POSTGRES_DB: payments
@@ -135,10 +135,10 @@ services:
       retries: 5
       start_period: 60s
 
-  # Makes Vow's table where it is missing, and stops here if a vote would be worth nothing.
+  # Creates Vow's table if it is missing, and fails if a database could lose a prepared transaction.
   prepare:
-    <<: *looker
-    entrypoint: [bash, -c, "vow doctor --fix || (($$? == 2))"]  # 2: worth a look, and no reason to stop
+    <<: *tool
+    entrypoint: [bash, -c, "vow doctor --fix || (($$? == 2))"]  # status 2 means warnings only
     depends_on:
       postgres: {condition: service_healthy}
       mariadb: {condition: service_healthy}
@@ -162,7 +162,7 @@ services:
       CHARGES: ${CHARGES:-xa}
     ports: ["127.0.0.1:${PAYMENTS_PORT:-7502}:7500"]
 
-  # Takes part in sagas, and has no SDK.
+  # Takes part in sagas over HTTP, without the SDK.
   couriers:
     <<: *service
     command: [shop-couriers]
@@ -190,7 +190,7 @@ services:
 
   # docker compose -p vow -f docker/compose.yaml run --rm audit
   audit:
-    <<: *looker
+    <<: *tool
     profiles: [tools]
     command: [audit]
     volumes: ["orders:/orders"]
@@ -205,7 +205,7 @@ services:
     command:
       - --config.file=/etc/prometheus/prometheus.yml
       - --storage.tsdb.path=/prometheus
-      - --storage.tsdb.retention.time=${METRICS_KEPT_FOR:-15d}
+      - --storage.tsdb.retention.time=${METRICS_RETENTION:-15d}
     volumes: ["./prometheus:/etc/prometheus:ro", "prometheus:/prometheus"]
     ports: ["127.0.0.1:${PROMETHEUS_PORT:-9090}:9090"]
     healthcheck:

@@ -1,2 +1,2 @@
--- So that the SDK can see which branches changed nothing, and spare their preparing (VOW-5139).
+-- Lets the SDK detect read-only branches and skip preparing them (VOW-5139).
 GRANT PROCESS ON *.* TO 'shop'@'%';

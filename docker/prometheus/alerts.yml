@@ -1,6 +1,6 @@
-# What somebody should hear of. docs/operations.md has a section for each: what it means, and what to do.
+# Alerting rules for Vow. docs/operations.md has a runbook section for each alert.
 #
-# critical: no transaction can commit, or one cannot end. warning: it will come to that if nobody acts, or it is slow.
+# critical: transactions cannot commit or cannot finish. warning: the cluster is slow, or at risk unless an operator acts.
 groups:
   - name: vow
     rules:
@@ -9,8 +9,8 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: No coordinator leads; no transaction can begin or commit
-          description: A majority of the nodes must be up and reach one another. What is prepared stays prepared meanwhile.
+          summary: The cluster has no leader; transactions cannot begin or commit
+          description: A majority of nodes must be up and connected. Prepared branches stay prepared until then.
           runbook: docs/operations.md#vowhasnoleader
 
       - alert: VowDecidesNothing
@@ -18,7 +18,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} transactions wait for their decision, and none is put on record"
+          summary: "{{ $value }} transactions are waiting for a decision, and none is being committed"
           runbook: docs/operations.md#vowdecidesnothing
 
       - alert: VowNodeIsDown
@@ -26,8 +26,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: The cell goes on without it, as long as a majority is there. The next loss may be one too many.
+          summary: "{{ $labels.instance }} is down"
+          description: The cluster stays available while a majority is up. Another failure may cost it the quorum.
           runbook: docs/operations.md#vownodeisdown
 
       - alert: VowNodeIsNotReady
@@ -35,8 +35,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} fails its check '{{ $labels.check }}'"
-          description: GET /readyz?verbose of that node says more.
+          summary: "{{ $labels.instance }} is failing the readiness check '{{ $labels.check }}'"
+          description: See GET /readyz?verbose on that node.
           runbook: docs/operations.md#vownodeisnotready
 
       - alert: VowNodeIsStuck
@@ -44,7 +44,7 @@ groups:
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} runs, and its loop does not answer"
+          summary: "{{ $labels.instance }} is running, but its event loop is unresponsive"
           runbook: docs/operations.md#vownodeisstuck
 
       - alert: VowNodeLagsBehind
@@ -60,7 +60,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The leader changed {{ $value | printf "%.0f" }} times in 15 minutes
-          description: Each change rolls back what was open, and pauses commits for about a second.
+          description: Each change rolls back the open transactions and pauses commits for about a second.
           runbook: docs/operations.md#vowleaderschangeoften
 
       - alert: VowResourceIsNotServed
@@ -68,8 +68,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No process serves {{ $labels.resource }}, and {{ $value }} commands wait for one"
-          description: Its rows stay locked until one does.
+          summary: "No process serves {{ $labels.resource }}; {{ $value }} commands are pending"
+          description: Its rows stay locked until a process serves it.
           runbook: docs/operations.md#vowresourceisnotserved
 
       - alert: VowBranchesDoNotEnd
@@ -77,7 +77,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A branch on {{ $labels.resource }} has waited for its end for {{ $value | printf \"%.0f\" }} s"
+          summary: "A branch on {{ $labels.resource }} has been unfinished for {{ $value | printf \"%.0f\" }} s"
           runbook: docs/operations.md#vowbranchesdonotend
 
       - alert: VowResourceFails
@@ -85,16 +85,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} commands for {{ $labels.resource }} failed, and are tried again"
+          summary: "{{ $value }} commands for {{ $labels.resource }} failed and are being retried"
           runbook: docs/operations.md#vowresourcefails
 
       - alert: VowSagaIsNotUndone
-        expr: max(vow_saga_steps_failing{at="undoing"}) > 0
+        expr: max(vow_saga_steps_failing{phase="compensate"}) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} steps of sagas cannot be undone, and are tried again"
-          description: What they did stays until that succeeds.
+          summary: "{{ $value }} saga compensations failed and are being retried"
+          description: The effects of these steps remain until compensation succeeds.
           runbook: docs/operations.md#vowsagaisnotundone
 
       - alert: VowIsOverloaded
@@ -102,7 +102,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Requests are refused: {{ $labels.limit }} is reached"
+          summary: "Requests are being rejected: {{ $labels.limit }} was reached"
           runbook: docs/operations.md#vowisoverloaded
 
       - alert: VowDecidesSlowly
@@ -110,7 +110,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "One decision in ten takes over {{ $value | printf \"%.2f\" }} s to be on record"
+          summary: "The p90 decision latency is {{ $value | printf \"%.2f\" }} s"
           runbook: docs/operations.md#vowdecidesslowly
 
       - alert: VowTransactionsStayOpen
@@ -118,7 +118,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} transactions are open; new ones are refused at transactions.open_max (200,000)"
+          summary: "{{ $value }} transactions are open; new ones are rejected at transactions.open_max (200,000)"
           runbook: docs/operations.md#vowtransactionsstayopen
 
       - alert: VowHttpIsCrowded
@@ -126,5 +126,5 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} turns HTTP connections away: {{ $labels.why }}"
+          summary: "{{ $labels.instance }} is dropping HTTP connections: {{ $labels.why }}"
           runbook: docs/operations.md#vowhttpiscrowded

@@ -1,9 +1,9 @@
-# promtool test rules alerts_test.yml: each alert fires when it should, and not before.
+# promtool test rules alerts_test.yml: checks that each alert fires on time, and not earlier.
 rule_files: [alerts.yml]
 evaluation_interval: 15s
 
 tests:
-  - name: a cell that is well
+  - name: healthy cluster
     interval: 15s
     input_series:
       - {series: 'up{job="vow",instance="a"}', values: "1x40"}
@@ -11,7 +11,7 @@ tests:
       - {series: 'vow_leading{instance="b"}', values: "0x40"}
       - {series: 'vow_loop_answers{instance="a"}', values: "1x40"}
       - {series: 'vow_check_ok{instance="a",check="disk"}', values: "1x40"}
-      # 5,000 a second, and b is scraped 5 s later.
+      # 5,000 entries per second; b is scraped 5 s apart from a.
       - {series: 'vow_committed_index{instance="a"}', values: "100000+75000x40"}
       - {series: 'vow_applied_index{instance="a"}', values: "100000+75000x40"}
       - {series: 'vow_applied_index{instance="b"}', values: "75000+75000x40"}
@@ -32,7 +32,7 @@ tests:
         eval_time: 10m
         exp_samples: []
 
-  - name: nobody leads
+  - name: no leader
     interval: 15s
     input_series:
       - {series: 'vow_leading{instance="a"}', values: "1 1 0x20"}
@@ -44,8 +44,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: No coordinator leads; no transaction can begin or commit
-              description: A majority of the nodes must be up and reach one another. What is prepared stays prepared meanwhile.
+              summary: The cluster has no leader; transactions cannot begin or commit
+              description: A majority of nodes must be up and connected. Prepared branches stay prepared until then.
               runbook: docs/operations.md#vowhasnoleader
 
   - name: the leader's disk hangs
@@ -60,7 +60,7 @@ tests:
         eval_time: 4m
         exp_samples: [{labels: '{alertname="VowDecidesNothing"}', value: 1}]
 
-  - name: all nodes are gone, and their figures with them
+  - name: all nodes are down and their metrics are absent
     interval: 15s
     input_series:
       - {series: 'up{job="vow",instance="a"}', values: "0x20"}
@@ -75,7 +75,7 @@ tests:
           - {labels: '{alertname="VowHasNoLeader", severity="critical"}', value: 1}
           - {labels: '{alertname="VowNodeIsDown", severity="warning"}', value: 1}
 
-  - name: one node is down, stuck, behind or not ready
+  - name: one node is down, unresponsive, lagging or not ready
     interval: 15s
     input_series:
       - {series: 'up{job="vow",instance="a"}', values: "1x40"}
@@ -105,7 +105,7 @@ tests:
           - {labels: '{alertname="VowNodeIsNotReady", instance="c"}', value: 1}
           - {labels: '{alertname="VowNodeLagsBehind", instance="c"}', value: 1}
 
-  - name: leaders come and go
+  - name: frequent leader changes
     interval: 1m
     input_series:
       - {series: 'vow_leading{instance="a"}', values: "1x20"}
@@ -115,7 +115,7 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: '{alertname="VowLeadersChangeOften"}', value: 1}]
 
-  - name: a resource is not served, or fails, or does not end what is decided, and votes are refused
+  - name: unserved and failing resources, stuck branches, overload
     interval: 15s
     input_series:
       - {series: 'vow_leading{instance="a"}', values: "1x60"}
@@ -147,12 +147,12 @@ tests:
           - {labels: '{alertname="VowResourceFails", resource="bad"}', value: 1}
           - {labels: '{alertname="VowIsOverloaded"}', value: 1}
 
-  - name: a compensation that does not succeed
+  - name: failing compensation
     interval: 15s
     input_series:
       - {series: 'vow_leading{instance="a"}', values: "1x60"}
-      - {series: 'vow_saga_steps_failing{at="doing"}', values: "7x60"}
-      - {series: 'vow_saga_steps_failing{at="undoing"}', values: "0x20 2x40"}
+      - {series: 'vow_saga_steps_failing{phase="execute"}', values: "7x60"}
+      - {series: 'vow_saga_steps_failing{phase="compensate"}', values: "0x20 2x40"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -160,7 +160,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="VowSagaIsNotUndone"}', value: 1}
 
-  - name: slow decisions, open transactions, crowded HTTP
+  - name: slow decisions, open transactions, dropped HTTP connections
     interval: 15s
     input_series:
       - {series: 'vow_leading{instance="a"}', values: "1x60"}

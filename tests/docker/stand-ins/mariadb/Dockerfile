@@ -1,4 +1,4 @@
-# In place of mariadb:10.11, where it cannot be pulled.
+# A substitute for mariadb:10.11 when that image cannot be pulled.
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends mariadb-server \
  && rm -rf /var/lib/mysql && mkdir -p /var/lib/mysql /run/mysqld && chown mysql: /var/lib/mysql /run/mysqld

@@ -1,4 +1,4 @@
-# In place of postgres:15-bookworm, where it cannot be pulled.
+# A substitute for postgres:15-bookworm when that image cannot be pulled.
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends postgresql \
  && mkdir -p /var/lib/postgresql/data && chown postgres: /var/lib/postgresql/data

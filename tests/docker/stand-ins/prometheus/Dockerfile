@@ -1,4 +1,4 @@
-# In place of prom/prometheus, where it cannot be pulled.
+# A substitute for prom/prometheus when that image cannot be pulled.
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends prometheus \
  && rm -rf /etc/prometheus && mkdir -p /etc/prometheus /prometheus && chown nobody: /prometheus
