@@ -1,4 +1,4 @@
-// A coordinator that is newer than this program may ask for things that it does not know.
+// Tests commands from a newer coordinator that this SDK does not recognize.
 #include <gtest/gtest.h>
 
 #include "tests/common/rpc/served.h"
@@ -7,14 +7,14 @@
 namespace vow::sdk {
 namespace {
 
-TEST(NewerCoordinator, GetsNothingElseThanWhatItAsksFor) {
+TEST(NewerCoordinator, RejectsUnknownCommand) {
   const auto unknown = static_cast<txn::Action>(9);
   rpc::Served served;
-  bool serves = false;  // the loop's, as is_asked
+  bool serves = false;  // accessed only on the event loop, like command_sent
   bool is_asked = false;
   served.coordinator.on_open_session = [&](const services::OpenSession& request) {
     serves = !request.serves.empty();
-    is_asked = false;  // what came over a session that the client has just given up is lost
+    is_asked = false;  // a command sent on an abandoned session is lost
     return services::SessionOpened{.session = txn::session_number(Term(2), 5),
                                    .cell = 7,
                                    .incarnation = 3,
@@ -24,7 +24,7 @@ TEST(NewerCoordinator, GetsNothingElseThanWhatItAsksFor) {
                                    .timeout_s_max = 3'600};
   };
   served.coordinator.on_poll = [&](const auto&, const services::PollDone& done) {
-    if (!serves || std::exchange(is_asked, true)) return;  // it waits
+    if (!serves || std::exchange(is_asked, true)) return;  // leave the poll pending
     const txn::Preparation prepared{*txn::BranchName::from("a"), txn::Nonce(9)};
     const txn::Preparation shared{*txn::BranchName::from("b"), {}};
     done(services::Polled{.clock_ms = 1'700'000'000'000,
@@ -47,7 +47,7 @@ TEST(NewerCoordinator, GetsNothingElseThanWhatItAsksFor) {
     const ShelfResource stock(process, "stock-db", shelf);
     EXPECT_TRUE(eventually([&] { return refusals >= 2; }));
   }
-  EXPECT_EQ(shelf.prepared(), 1u) << "neither committed nor rolled back";
+  EXPECT_EQ(shelf.prepared(), 1u) << "the branch must stay prepared";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// What a process has ended it is not told to end in vain.
+// Tests that a process does not repeat phase two for branches that it has already finished.
 #include "participant-sdk/branch/recent_branches.h"
 
 #include <atomic>
@@ -15,7 +15,7 @@ namespace {
 
 using EndedByThemselves = World;
 
-TEST_F(EndedByThemselves, AreReportedAndNeverLookedUpInTheDatabase) {
+TEST_F(EndedByThemselves, AreReportedWithoutDatabaseLookup) {
   Shelf shelf;
   std::atomic<int> ends = 0;
   shelf.fails([&](Shelf::Step step, const std::string&) { ends += step == Shelf::Step::commit ? 1 : 0; });
@@ -35,7 +35,7 @@ TEST_F(EndedByThemselves, AreReportedAndNeverLookedUpInTheDatabase) {
   EXPECT_EQ(ends, threads * each);
 }
 
-TEST_F(EndedByThemselves, AreReportedBeforeTheProcessGoes) {
+TEST_F(EndedByThemselves, AreReportedBeforeShutdown) {
   Shelf one;
   Shelf other;
   {
@@ -52,7 +52,7 @@ TEST_F(EndedByThemselves, AreReportedBeforeTheProcessGoes) {
   EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
 }
 
-TEST(EndedBranches, KnowHowTheyEndedUntilManyOthersHave) {
+TEST(EndedBranches, RemembersOutcomesUpToLimit) {
   EndedBranches ended;
   ended.add("first", wire::Action::commit);
   EXPECT_TRUE(ended.has("first", wire::Action::commit));

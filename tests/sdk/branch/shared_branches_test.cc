@@ -1,4 +1,4 @@
-// Calls of one transaction that share a branch of the service they call.
+// Tests calls of one transaction that share a branch in the called service.
 #include <atomic>
 #include <optional>
 
@@ -20,7 +20,7 @@ class ShareTest : public World {
     connect(shop_);
     connect(payments_);
   }
-  // Takes the money, and says how much the transaction has taken by then.
+  // Debits the account. Stores the transaction's running total in `total`, unless that is null.
   reply pay(client& service, ShelfResource& accounts, const headers& request, int* so_far = nullptr) {
     const auto work = [&](tx& in) {
       accounts.in(in).add("money", -10);
@@ -44,19 +44,19 @@ class ShareTest : public World {
   ShelfResource accounts_{payments_, "accounts-db", account_shelf_};
 };
 
-TEST_F(ShareTest, EachCallSeesTheWorkOfTheOnesBefore) {
+TEST_F(ShareTest, CallSeesEarlierWrites) {
   int so_far = 0;
   shop_.run("order", [&](tx& in) {
     order(in, &so_far);
     EXPECT_EQ(so_far, -10);
     order(in, &so_far);
     EXPECT_EQ(so_far, -20);
-    EXPECT_EQ(account_shelf_.prepared(), 0u) << "it is prepared by the commit alone";
+    EXPECT_EQ(account_shelf_.prepared(), 0u) << "a shared branch is prepared only at commit";
   });
   expect_money(-20);
 }
 
-TEST_F(ShareTest, CommitsManyOneAfterTheOther) {
+TEST_F(ShareTest, CommitsSequentialTransactions) {
   for (int i = 0; i < 50; ++i) {
     shop_.run("order", [&](tx& in) {
       order(in);
@@ -66,12 +66,12 @@ TEST_F(ShareTest, CommitsManyOneAfterTheOther) {
   expect_money(-1'000);
 }
 
-TEST_F(ShareTest, MeansNothingToAnInitiator) {
+TEST_F(ShareTest, HasNoEffectOnInitiator) {
   payments_.run("pay", {.share = true}, [&](tx& in) { accounts_.in(in).add("money", -10); });
   expect_money(-10);
 }
 
-TEST_F(ShareTest, ARepeatedCallIsDoneOnce) {
+TEST_F(ShareTest, DeduplicatesRetriedCall) {
   shop_.run("order", [&](tx& in) {
     call paying = in.call();
     const reply first = pay(payments_, accounts_, paying.headers());
@@ -83,17 +83,17 @@ TEST_F(ShareTest, ARepeatedCallIsDoneOnce) {
   expect_money(-10);
 }
 
-TEST_F(ShareTest, NothingIsLeftIfTheCallerThrows) {
+TEST_F(ShareTest, RollsBackIfCallerThrows) {
   EXPECT_THROW(shop_.run("order",
                          [&](tx& in) {
                            order(in);
-                           throw std::logic_error("changed my mind");
+                           throw std::logic_error("application error");
                          }),
                std::logic_error);
   expect_money(0);
 }
 
-TEST_F(ShareTest, ACallThatArrivesAfterTheRollbackIsRefused) {
+TEST_F(ShareTest, RejectsCallAfterRollback) {
   tx in = shop_.begin("order");
   const std::string xid = in.xid();
   const headers late = in.call().headers();
@@ -103,7 +103,7 @@ TEST_F(ShareTest, ACallThatArrivesAfterTheRollbackIsRefused) {
   expect_money(0);
 }
 
-TEST_F(ShareTest, NothingIsLeftIfALaterCallThrows) {
+TEST_F(ShareTest, RollsBackIfLaterCallThrows) {
   EXPECT_THROW(shop_.run("order",
                          [&](tx& in) {
                            order(in);
@@ -116,7 +116,7 @@ TEST_F(ShareTest, NothingIsLeftIfALaterCallThrows) {
   expect_money(0);
 }
 
-TEST_F(ShareTest, NothingIsCommittedIfTheCallerGoesOnWithoutTheCallThatThrew) {
+TEST_F(ShareTest, RollsBackIfCallerIgnoresFailedCall) {
   int attempts = 0;
   EXPECT_THROW(shop_.run("order", {.retry = retry::never()},
                          [&](tx& in) {
@@ -127,13 +127,13 @@ TEST_F(ShareTest, NothingIsCommittedIfTheCallerGoesOnWithoutTheCallThatThrew) {
                            });
                            call paying = in.call();
                            EXPECT_THROW((void)pay(payments_, accounts_, paying.headers()), std::logic_error);
-                           paying.answered({{std::string(branches_header), "1"}});  // a lie
+                           paying.answered({{std::string(branches_header), "1"}});  // falsely reports no branches
                          }),
                rolled_back);
   expect_money(0);
 }
 
-TEST_F(ShareTest, NothingIsCommittedIfItCannotBePrepared) {
+TEST_F(ShareTest, RollsBackIfPrepareFails) {
   account_shelf_.fails([](Step step, const std::string&) {
     if (step == Step::prepare) throw std::runtime_error("disk full");
   });
@@ -141,7 +141,7 @@ TEST_F(ShareTest, NothingIsCommittedIfItCannotBePrepared) {
   expect_money(0);
 }
 
-TEST_F(ShareTest, AnotherInstanceThatGetsALaterCallSpoilsIt) {
+TEST_F(ShareTest, RollsBackIfLaterCallReachesAnotherInstance) {
   client other{options("payments, another instance")};
   ShelfResource accounts{other, "accounts-db", account_shelf_};
   EXPECT_THROW(shop_.run("order", {.retry = retry::never()},
@@ -154,7 +154,7 @@ TEST_F(ShareTest, AnotherInstanceThatGetsALaterCallSpoilsIt) {
   expect_money(0);
 }
 
-TEST_F(ShareTest, NothingIsCommittedIfItsInstanceEndsBeforeTheCommit) {
+TEST_F(ShareTest, RollsBackIfInstanceExitsBeforeCommit) {
   auto passing = std::make_unique<client>(options("payments, passing"));
   auto accounts = std::make_unique<ShelfResource>(*passing, "passing-db", account_shelf_);
   EXPECT_THROW(shop_.run("order", {.timeout = 2s, .retry = retry::never()},
@@ -169,55 +169,56 @@ TEST_F(ShareTest, NothingIsCommittedIfItsInstanceEndsBeforeTheCommit) {
   EXPECT_EQ(ShelfBranch::alive, 0);
 }
 
-TEST_F(ShareTest, IsRolledBackOnceItsDeadlineIsPastThoughNobodySaysSo) {
+TEST_F(ShareTest, RollsBackAtDeadlineWithoutCoordinator) {
   EXPECT_THROW(shop_.run("order", {.timeout = 3s},
                          [&](tx& in) {
                            order(in);
                            cell_.stop(0);
-                           throw std::logic_error("changed my mind");
+                           throw std::logic_error("application error");
                          }),
                std::logic_error);
   EXPECT_TRUE(eventually([] { return ShelfBranch::alive == 0; }));
   EXPECT_EQ(account_shelf_.stock("money"), 0);
 }
 
-TEST_F(ShareTest, IsUndoneAtOnceWhenAnotherLeaderComes) {
+TEST_F(ShareTest, RollsBackImmediatelyOnLeaderChange) {
   client_options patient = options("patient");
   patient.recovery_interval = std::chrono::hours(1);
   client bank(patient);
   ShelfResource accounts(bank, "bank-db", account_shelf_);
-  ASSERT_TRUE(eventually([&] { return account_shelf_.looks > 0; })) << "that it looks by itself is over";
+  ASSERT_TRUE(eventually([&] { return account_shelf_.looks > 0; })) << "the initial recovery scan did not run";
   const auto place = [&](tx& in) {
     call paying = in.call();
     paying.answered(pay(bank, accounts, paying.headers()).headers);
     cell_.stop(0);
     cell_.start(0);
-    EXPECT_TRUE(eventually([] { return ShelfBranch::alive == 0; })) << "it waits for its deadline";
+    EXPECT_TRUE(eventually([] { return ShelfBranch::alive == 0; })) << "the branch was not rolled back before its deadline";
   };
   EXPECT_THROW(shop_.run("order", {.retry = retry::never()}, place), rolled_back);
   EXPECT_EQ(account_shelf_.stock("money"), 0);
 }
 
-// Its session is another one by then, so the coordinator does not know which instance has the branch.
-TEST_F(ShareTest, IsUndoneThoughAnotherInstanceWasToldTo) {
+// The instance has a new session by the time of the rollback, so the coordinator does not know which instance
+// holds the branch.
+TEST_F(ShareTest, RollsBackIfCommandReachesAnotherInstance) {
   client other{options("payments, another instance")};
   ShelfResource accounts{other, "accounts-db", account_shelf_};
-  for (int i = 0; i < 4; ++i) {  // instances are told in turn
+  for (int i = 0; i < 4; ++i) {  // commands go to instances round-robin
     std::optional<ShelfResource> more;
     EXPECT_THROW(shop_.run("order",
                            [&](tx& in) {
                              order(in);
                              more.emplace(payments_, "more-db", account_shelf_);
                              std::this_thread::sleep_for(100ms);
-                             throw std::logic_error("changed my mind");
+                             throw std::logic_error("application error");
                            }),
                  std::logic_error);
-    EXPECT_TRUE(eventually([] { return ShelfBranch::alive == 0; })) << "it waits for its deadline";
+    EXPECT_TRUE(eventually([] { return ShelfBranch::alive == 0; })) << "the branch was not rolled back before its deadline";
   }
   EXPECT_EQ(account_shelf_.stock("money"), 0);
 }
 
-TEST_F(ShareTest, MayOnlyRead) {
+TEST_F(ShareTest, AllowsReadOnlyBranch) {
   shop_.run("look", [&](tx& in) {
     call looking = in.call();
     const auto work = [&](tx& within) { (void)accounts_.in(within); };

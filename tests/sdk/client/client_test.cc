@@ -1,4 +1,4 @@
-// What run() promises, with a real cell and two small databases.
+// Tests the guarantees of client::run() with a real cluster and two fake databases.
 #include "vow/client.h"
 
 #include <atomic>
@@ -20,7 +20,7 @@ using Step = Shelf::Step;
 
 class ClientTest : public World {
  protected:
-  // One of each thing, from the one to the other.
+  // Moves one item between the resources.
   static void move(ShelfResource& from, ShelfResource& to, tx& in) {
     from.in(in).add("thing", -1);
     to.in(in).add("thing", 1);
@@ -44,8 +44,8 @@ class OneClient : public ClientTest {
   ShelfResource orders_{client_, "orders-db", order_shelf_};
 };
 
-// Whoever stops a program wants no new work, and still wants to know what became of this.
-TEST_F(OneClient, TakesTheAnswerThatIsOnItsWayWhenItIsStopped) {
+// A stop request prevents new work, but the caller still needs the outcome of a commit in flight.
+TEST_F(OneClient, AwaitsInFlightCommitWhenStopped) {
   for (int i = 0; i < 20; ++i) {
     std::stop_source stop;
     order_shelf_.fails([&](Step step, const std::string&) {
@@ -67,25 +67,25 @@ TEST_F(OneClient, CommitsBothOrNeither) {
   EXPECT_THROW(client_.run("move",
                            [&](tx& in) {
                              move(stock_, orders_, in);
-                             throw std::logic_error("changed my mind");
+                             throw std::logic_error("application error");
                            }),
                std::logic_error);
   expect_moved(1);
 }
 
-TEST_F(OneClient, TellsTheCoordinatorWhatItHasEnded) {
+TEST_F(OneClient, ReportsFinishedBranches) {
   for (int i = 0; i < 100; ++i) client_.run("move", [&](tx& in) { move(stock_, orders_, in); });
   expect_moved(100);
   EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
 }
 
-TEST_F(OneClient, AsksNobodyWhereNothingWasDone) {
+TEST_F(OneClient, SkipsCoordinatorIfNothingWasWritten) {
   client_.run("look", [&](tx& in) { (void)stock_.in(in); });
   client_.run("nothing", [](tx&) {});
   EXPECT_EQ(cell_.figures().votes, 0u);
 }
 
-TEST_F(OneClient, CommitsABranchBesideOneThatOnlyReads) {
+TEST_F(OneClient, CommitsAlongsideReadOnlyBranch) {
   client_.run("take", [&](tx& in) {
     (void)orders_.in(in);
     stock_.in(in).add("thing", -1);
@@ -94,7 +94,7 @@ TEST_F(OneClient, CommitsABranchBesideOneThatOnlyReads) {
   EXPECT_EQ(cell_.figures().votes, 1u);
 }
 
-TEST_F(OneClient, RollsAllBackIfOneCannotPrepare) {
+TEST_F(OneClient, RollsBackIfPrepareFails) {
   order_shelf_.fails([](Step step, const std::string&) {
     if (step == Step::prepare) throw std::runtime_error("disk full");
   });
@@ -102,7 +102,7 @@ TEST_F(OneClient, RollsAllBackIfOneCannotPrepare) {
   expect_moved(0);
 }
 
-TEST_F(OneClient, RunsAgainAfterWhatMayNotHappenAgain) {
+TEST_F(OneClient, RetriesTransientErrors) {
   std::atomic<int> deadlocks{2};
   order_shelf_.fails([&](Step step, const std::string&) {
     if (step == Step::work && deadlocks-- > 0) throw std::runtime_error("deadlock");
@@ -122,11 +122,11 @@ TEST_F(OneClient, RunsAgainAfterWhatMayNotHappenAgain) {
     move(stock_, orders_, in);
   });
   EXPECT_EQ(attempts, 4);
-  EXPECT_TRUE(!last.ok() && last.error().retryable()) << "callers catch errors of Vow, not of each driver";
+  EXPECT_TRUE(!last.ok() && last.error().retryable()) << "driver errors must be wrapped in vow::error";
   expect_moved(1);
 }
 
-TEST_F(OneClient, FinishesLaterWhatCannotBeCommittedNow) {
+TEST_F(OneClient, RetriesPhaseTwoInBackground) {
   std::atomic<bool> down{true};
   order_shelf_.fails([&](Step step, const std::string&) {
     if (step == Step::commit && down) throw std::runtime_error("the database is down");
@@ -140,7 +140,7 @@ TEST_F(OneClient, FinishesLaterWhatCannotBeCommittedNow) {
   EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
 }
 
-TEST_F(OneClient, LeavesPreparedWhatNobodySaysTheOutcomeOf) {
+TEST_F(OneClient, KeepsBranchesPreparedWhileOutcomeIsUnknown) {
   std::size_t stopped = 0;
   order_shelf_.fails([&](Step step, const std::string&) {
     if (step == Step::prepare) stopped = cell_.stop_leader();
@@ -160,7 +160,7 @@ TEST_F(OneClient, LeavesPreparedWhatNobodySaysTheOutcomeOf) {
   expect_moved(0);
 }
 
-TEST_F(OneClient, RollsBackWhatWasPreparedAndNeverVotedFor) {
+TEST_F(OneClient, RollsBackPreparedBranchWithoutVote) {
   std::string xid;
   client_.run("look", [&](tx& in) { xid = in.xid(); });
   stock_shelf_.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
@@ -169,7 +169,7 @@ TEST_F(OneClient, RollsBackWhatWasPreparedAndNeverVotedFor) {
   expect_moved(0);
 }
 
-TEST_F(OneClient, WaitsForNoDatabaseBecauseOfAnother) {
+TEST_F(OneClient, RecoversDatabasesIndependently) {
   std::string xid;
   client_.run("look", [&](tx& in) { xid = in.xid(); });
   std::atomic<bool> hangs{true};
@@ -187,8 +187,8 @@ TEST_F(OneClient, WaitsForNoDatabaseBecauseOfAnother) {
   EXPECT_TRUE(eventually([&] { return stock_shelf_.prepared() == 0; }));
 }
 
-// Started again a moment after it died, it does not wait for the next of its usual looks.
-TEST_F(OneClient, LooksAgainSoonAtItsBeginningForWhatWasTooYoung) {
+// A process that restarts right after a crash must not wait a full recovery interval.
+TEST_F(OneClient, RescansAtStartupForYoungBranches) {
   std::string xid;
   client_.run("look", [&](tx& in) { xid = in.xid(); });
   Shelf left(Shelf::Ages::as_they_are);
@@ -202,21 +202,22 @@ TEST_F(OneClient, LooksAgainSoonAtItsBeginningForWhatWasTooYoung) {
   EXPECT_TRUE(eventually([&] { return left.prepared() == 0; }));
 }
 
-TEST_F(OneClient, WaitsForBothDatabasesAtTheSameTime) {
+TEST_F(OneClient, PreparesAndCommitsInParallel) {
   std::barrier<> both(2);
   for (Shelf* shelf : {&stock_shelf_, &order_shelf_}) {
     shelf->fails([&both](Step step, const std::string&) {
       if (step == Step::prepare || step == Step::commit) both.arrive_and_wait();
     });
   }
-  client_.run("move", [&](tx& in) { move(stock_, orders_, in); });  // returns, or hangs
+  client_.run("move", [&](tx& in) { move(stock_, orders_, in); });  // hangs unless both run in parallel
   expect_moved(1);
 }
 
-TEST_F(OneClient, LeavesAloneWhatAThreadIsStillPreparing) {
+TEST_F(OneClient, RecoverySkipsBranchBeingPrepared) {
   order_shelf_.fails([this](Step step, const std::string&) {
     if (step != Step::prepared) return;
-    // Recovery finds it an hour old, and is done with it when it looks for the second time from now.
+    // Recovery sees the branch as an hour old. It has processed the branch once the second scan from now
+    // starts.
     const int before = order_shelf_.looks;
     EXPECT_TRUE(eventually([&] { return order_shelf_.looks > before + 1; }));
   });
@@ -229,7 +230,7 @@ TEST_F(OneClient, LeavesAloneWhatAThreadIsStillPreparing) {
   expect_moved(1);
 }
 
-TEST_F(OneClient, SaysWhatBecameOfATransaction) {
+TEST_F(OneClient, WaitReturnsOutcome) {
   std::string committed;
   client_.run("move", [&](tx& in) {
     committed = in.xid();
@@ -238,12 +239,13 @@ TEST_F(OneClient, SaysWhatBecameOfATransaction) {
   EXPECT_EQ(client_.wait(committed, 5s), outcome::committed);
 }
 
-// The coordinator calls what it never heard of rolled back. So nothing that it may be asked for is committed behind its back.
-TEST_F(OneClient, SaysNothingFalseOfWhatOneDatabaseHasCommittedByItself) {
+// The coordinator presumes that an unknown transaction is rolled back. A transaction whose xid the
+// application has read must therefore not use one-phase commit.
+TEST_F(OneClient, NeverMisreportsOnePhaseCommit) {
   stock_shelf_.commits_alone = true;
   client elsewhere(options("elsewhere"));
   client_.run("take", [&](tx& in) { stock_.in(in).add("thing", -1); });
-  ASSERT_NE(stock_shelf_.last_alone(), "") << "nothing is shown";
+  ASSERT_NE(stock_shelf_.last_alone(), "") << "one-phase commit was not used";
   EXPECT_EQ(elsewhere.wait(stock_shelf_.last_alone(), 50ms), outcome::unknown);
 
   stock_shelf_.recorded_alone("");
@@ -256,7 +258,7 @@ TEST_F(OneClient, SaysNothingFalseOfWhatOneDatabaseHasCommittedByItself) {
   EXPECT_EQ(elsewhere.wait(xid, 5s), outcome::committed);
 }
 
-TEST_F(OneClient, TakesNoWorkAfterTheDeadline) {
+TEST_F(OneClient, RejectsWorkAfterDeadline) {
   const auto result = client_.try_run("slow", {.timeout = 2s, .retry = retry::never()}, [&](tx& in) {
     eventually([&] { return std::chrono::steady_clock::now() > in.deadline(); });
     move(stock_, orders_, in);
@@ -268,7 +270,7 @@ TEST_F(OneClient, TakesNoWorkAfterTheDeadline) {
   expect_moved(0);
 }
 
-TEST_F(OneClient, ServesManyThreads) {
+TEST_F(OneClient, SupportsConcurrentThreads) {
   std::vector<std::thread> threads;
   for (int i = 0; i < 16; ++i) {
     threads.emplace_back([&] {
@@ -279,7 +281,7 @@ TEST_F(OneClient, ServesManyThreads) {
   expect_moved(800);
 }
 
-TEST_F(OneClient, OutlivesALeader) {
+TEST_F(OneClient, SurvivesLeaderChanges) {
   std::atomic<bool> stopping{false};
   std::atomic<int> moved{0};
   std::thread mover([&] {
@@ -301,8 +303,8 @@ TEST_F(OneClient, OutlivesALeader) {
   EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
 }
 
-// One database, or only reading: nobody has to be asked.
-TEST_F(OneClient, WorksWithoutACoordinatorWhereNoneIsNeeded) {
+// Single-database and read-only transactions do not need the coordinator.
+TEST_F(OneClient, RunsLocalTransactionsWithoutCoordinator) {
   stock_shelf_.commits_alone = order_shelf_.commits_alone = true;
   const std::size_t stopped = cell_.stop_leader();
   const auto has_noticed = [&] {
@@ -325,12 +327,14 @@ TEST_F(OneClient, WorksWithoutACoordinatorWhereNoneIsNeeded) {
   EXPECT_EQ(stock_shelf_.stock("thing"), -2);
   client_.run("look", [&](tx& in) { (void)orders_.in(in); });
 
-  // What needs one waits for it, and is run again with an id that it knows.
+  // A transaction that needs the coordinator waits for it and is retried with an xid that the coordinator
+  // knows.
   const auto result = client_.try_run("move", {.timeout = 300ms, .retry = retry::never()},
                                       [&](tx& in) { move(stock_, orders_, in); });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-5001");
-  // Also if the program goes on without the second database: it would not have done so with a coordinator.
+  // This holds even if the application swallows the error from the second database, because it would have
+  // written there if a coordinator had been available.
   const auto go_on = [&](tx& in) {
     stock_.in(in).add("thing", -1);
     try {
@@ -347,11 +351,11 @@ TEST_F(OneClient, WorksWithoutACoordinatorWhereNoneIsNeeded) {
   EXPECT_EQ(order_shelf_.stock("thing"), 1);
 }
 
-TEST_F(OneClient, RefusesTwoResourcesOfOneName) {
+TEST_F(OneClient, RejectsDuplicateResourceName) {
   EXPECT_THROW(ShelfResource(client_, "stock-db", stock_shelf_), misuse);
 }
 
-TEST_F(ClientTest, SaysThatNoCoordinatorAnswers) {
+TEST_F(ClientTest, ReportsUnreachableCoordinator) {
   auto nowhere = options();
   nowhere.coordinators = {"127.0.0.1:1"};
   client lonely(nowhere);
@@ -365,8 +369,8 @@ TEST_F(ClientTest, SaysThatNoCoordinatorAnswers) {
   })) << why;
 }
 
-TEST_F(ClientTest, EndsWhatAnEarlierProcessLeftPrepared) {
-  // Of one that is committed: the process ends before it can commit.
+TEST_F(ClientTest, RecoversBranchesOfPreviousProcess) {
+  // The transaction commits, but the process exits before phase two succeeds.
   {
     client first(options());
     ShelfResource stock(first, "stock-db", stock_shelf_);
@@ -378,7 +382,7 @@ TEST_F(ClientTest, EndsWhatAnEarlierProcessLeftPrepared) {
     }
     first.run("move", [&](tx& in) { move(stock, orders, in); });
   }
-  // And one of another cell, which is none of our business.
+  // Add a branch of another cluster, which recovery must ignore.
   stock_shelf_.fails({});
   order_shelf_.fails({});
   const std::size_t left = stock_shelf_.prepared() + order_shelf_.prepared();
@@ -393,7 +397,7 @@ TEST_F(ClientTest, EndsWhatAnEarlierProcessLeftPrepared) {
   EXPECT_EQ(order_shelf_.stock("thing"), 1);
 }
 
-TEST_F(ClientTest, HoldsNoBranchLongerThanItsResource) {
+TEST_F(ClientTest, ReleasesBranchesWithTheirResource) {
   client client(options());
   stock_shelf_.fails([](Step step, const std::string&) {
     if (step == Step::commit) throw std::runtime_error("the database is down");
@@ -406,14 +410,14 @@ TEST_F(ClientTest, HoldsNoBranchLongerThanItsResource) {
   EXPECT_EQ(stock_shelf_.prepared(), 1u);
 }
 
-TEST_F(ClientTest, SaysRolledBackOnlyIfThatIsCertain) {
+TEST_F(ClientTest, ReportsRollbackWhenOverloaded) {
   testing::CellInProcess full(1, directory_.path() + "/full",
                               [](server::ServeConfig& config) { config.transactions.open_max = 1; });
   auto there = options();
   there.coordinators = full.addresses();
   client client(there);
   ShelfResource stock(client, "stock-db", stock_shelf_);
-  // One that is open for ever takes the only place; ours is refused, and rolled back for certain.
+  // Another transaction takes the only slot, so this one is rejected and its rollback is certain.
   const auto result = client.try_run("take", {.retry = retry::never()}, [&](tx& in) {
     stock.in(in).add("thing", -1);
     full.on_loop([&](services::Coordinator& coordinator) {
@@ -432,7 +436,7 @@ TEST_F(ClientTest, SaysRolledBackOnlyIfThatIsCertain) {
   EXPECT_EQ(stock_shelf_.prepared(), 0u);
 }
 
-TEST(Failures, OnlyRolledBackIsRolledBack) {
+TEST(Failures, OnlyRollbackVerdictMeansRolledBack) {
   for (int verdict = 2; verdict <= 12; ++verdict) {
     wire::Answer answer;
     answer.verdict = static_cast<wire::Verdict::type>(verdict);
@@ -446,8 +450,8 @@ TEST(Failures, OnlyRolledBackIsRolledBack) {
   }
 }
 
-// The connection is its parent's, who may be at work on it.
-TEST_F(ClientTest, EndsNoWorkInAChildThatDidNotBeginIt) {
+// The connection belongs to the parent, which may still be using it.
+TEST_F(ClientTest, ForkedChildDoesNotFinishParentTransaction) {
   client parent(options());
   ShelfResource stock(parent, "stock-db", stock_shelf_);
   tx in = parent.begin("take");
@@ -471,7 +475,7 @@ TEST_F(ClientTest, EndsNoWorkInAChildThatDidNotBeginIt) {
   EXPECT_EQ(stock_shelf_.stock("thing"), -1);
 }
 
-TEST_F(ClientTest, RefusesToBeUsedByAChildThatDidNotMakeIt) {
+TEST_F(ClientTest, RejectsUseInForkedChild) {
   auto parent = std::make_unique<client>(options());
   auto stock = std::make_unique<ShelfResource>(*parent, "stock-db", stock_shelf_);
   EXPECT_EXIT(

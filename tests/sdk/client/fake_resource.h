@@ -1,5 +1,5 @@
-// A database that is as small as can be: it counts things, prepares, and forgets nothing when a process ends.
-// Tests say where it fails.
+// A minimal in-memory database that stores counters, supports prepared transactions and lets tests inject
+// faults.
 #pragma once
 
 #include <atomic>
@@ -17,19 +17,19 @@
 
 namespace vow::sdk {
 
-// What is on its disk. It outlives those who use it.
+// The fake database's durable state, which outlives its clients.
 class Shelf {
  public:
-  // What it says of how long things have been prepared: always an hour, so that they are looked after at
-  // once, even while somebody has them in hand; or how it is.
+  // The age reported for prepared branches: always an hour, so that recovery considers them immediately even
+  // while they are in use, or the actual age.
   enum class Ages : std::uint8_t { an_hour, as_they_are };
   explicit Shelf(Ages ages = Ages::an_hour) : ages_(ages) {}
 
-  // How often somebody has asked what is prepared.
+  // Number of times that the prepared branches were listed.
   mutable std::atomic<int> looks{0};
-  // One branch that is all of its transaction.
+  // Whether branches support one-phase commit.
   std::atomic<bool> commits_alone{false};
-  // The xid of the last branch that was all of its transaction, and was committed without the coordinator.
+  // Returns the xid of the last one-phase commit.
   [[nodiscard]] std::string last_alone() const {
     const std::lock_guard lock(mutex_);
     return last_alone_;
@@ -40,7 +40,8 @@ class Shelf {
   }
 
   enum class Step : std::uint8_t { work, prepare, prepared, commit, rollback };
-  // Called before each step, which does not happen if it throws; and after what is prepared is on the disk.
+  // Hook that runs before each step and prevents it by throwing. Step::prepared runs after the branch is
+  // durable.
   using Fault = std::function<void(Step step, const std::string& name)>;
 
   void fails(Fault fault) {
@@ -74,7 +75,7 @@ class Shelf {
     }
     step(Step::prepared, name);
   }
-  // Whether it was there.
+  // Commits or rolls back a prepared branch. Returns false if the branch does not exist.
   bool end(const std::string& name, bool committed) {
     step(committed ? Step::commit : Step::rollback, name);
     const std::lock_guard lock(mutex_);
@@ -86,7 +87,7 @@ class Shelf {
     prepared_.erase(at);
     return true;
   }
-  // What is prepared, and for how long it has been.
+  // Returns the age of each prepared branch by name.
   [[nodiscard]] std::map<std::string, std::chrono::milliseconds> ages() const {
     ++looks;
     const std::lock_guard lock(mutex_);
@@ -106,7 +107,7 @@ class Shelf {
   };
 
   const Ages ages_;
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   Fault fault_;
   std::string last_alone_;
   std::map<std::string, int> stock_;
@@ -136,7 +137,7 @@ class ShelfBranch final : public branch {
     commit();
   }
   void commit() override {
-    if (!on_.end(as_.name(), true)) throw std::runtime_error("it is not there to be committed");
+    if (!on_.end(as_.name(), true)) throw std::runtime_error("cannot commit: the branch is not prepared");
   }
   void rollback() override { (void)on_.end(as_.name(), false); }
   [[nodiscard]] bool is_transient(const std::exception& what) const override {

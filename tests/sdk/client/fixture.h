@@ -1,4 +1,4 @@
-// A cell of one real node, and clients that know it.
+// Test fixture with a single-node cluster and client options that point to it.
 #pragma once
 
 #include <chrono>
@@ -30,7 +30,7 @@ class World : public ::testing::Test {
     };
     return options;
   }
-  // Returns once it has a session: the deadlines of its next transactions are for them alone.
+  // Blocks until the client has a session, so that connecting does not count against later deadlines.
   static void connect(client& of) { (void)of.begin("connect"); }
   std::uint64_t unfinished() { return cell_.figures().unfinished; }
 

@@ -1,4 +1,5 @@
-// Deadlocks in databases that answer late. tests/sdk/databases/rows has them in real ones.
+// Tests deadlock detection with databases that respond slowly. tests/sdk/databases/rows covers real
+// databases.
 #include <atomic>
 #include <thread>
 
@@ -22,7 +23,7 @@ struct NumberedBranch final : branch {
   const std::int64_t number;
 };
 
-// What a test knows of a database. Its sessions are numbered from 1.
+// Scripted behaviour and observed calls of one database. Sessions are numbered from 1.
 struct DatabaseScript {
   std::int64_t waiting_session = 2;
   std::function<void()> before_answer = [] {};
@@ -58,7 +59,7 @@ struct ScriptedResource final : resource {
 
 using DeadlockWatchTest = World;
 
-TEST_F(DeadlockWatchTest, FindsADeadlockInDatabasesThatAlwaysAnswerLate) {
+TEST_F(DeadlockWatchTest, DetectsDeadlockInSlowDatabases) {
   DatabaseScript in_east, in_west;
   const auto round_trip = [] { std::this_thread::sleep_for(150ms); };
   in_east.before_answer = in_west.before_answer = round_trip;
@@ -72,8 +73,9 @@ TEST_F(DeadlockWatchTest, FindsADeadlockInDatabasesThatAlwaysAnswerLate) {
   EXPECT_TRUE(eventually([&] { return in_east.interrupted == 2 || in_west.interrupted == 2; }));
 }
 
-TEST_F(DeadlockWatchTest, TakesNoOldAnswerForATransactionThatHasGoneOn) {
-  // Both take east before west. `one` waits in east, which says so once and is silent then; `other` waits in west.
+TEST_F(DeadlockWatchTest, IgnoresStaleWaitReport) {
+  // Both enlist east before west. `first` waits in east, which reports that once and then hangs. `second`
+  // waits in west.
   std::atomic<bool> is_over{false};
   DatabaseScript in_north{.waiting_session = 0}, in_east{.waiting_session = 1}, in_west{.waiting_session = 1};
   in_east.before_answer = [&] {
@@ -89,7 +91,7 @@ TEST_F(DeadlockWatchTest, TakesNoOldAnswerForATransactionThatHasGoneOn) {
   west.enlist(other);
   west.enlist(one);
 
-  // A victim of the first of these searches would be interrupted before the last.
+  // A victim of the first detection round would be interrupted before the last round.
   EXPECT_TRUE(eventually([&] { return in_west.questions >= 5; }));
   EXPECT_EQ(in_east.interrupted, 0);
   EXPECT_EQ(in_west.interrupted, 0);

@@ -97,14 +97,14 @@ class LeaseTiming : public ::testing::Test {
   std::shared_ptr<SlowResponseProbe> probe_;
 };
 
-TEST_F(LeaseTiming, CountsANewLeaseFromTheRequest) {
+TEST_F(LeaseTiming, CountsNewLeaseFromRequest) {
   client holder(with_slow("open_lease"));
   const lock held = holder.lock("job", {.wait = 1h});
   ASSERT_EQ(probe_->ahead(), response_delay);
   expect_lost_after(held, lease_ttl - response_delay);
 }
 
-TEST_F(LeaseTiming, RenewsAfterAFifthAndCountsFromTheRequest) {
+TEST_F(LeaseTiming, RenewsAfterFifthOfTtlAndCountsFromRequest) {
   constexpr std::chrono::seconds interval = lease_ttl / 5;
   client holder(with_slow("renew_lease"));
   const lock held = holder.lock("job");

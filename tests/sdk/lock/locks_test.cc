@@ -1,4 +1,4 @@
-// Named locks as a program sees them, with a clock that the test moves. Their fences are in fences_test.cc.
+// Tests the named lock API in virtual time. tests/sdk/databases/rows/fences_test.cc covers fencing.
 #include <future>
 
 #include <gmock/gmock.h>
@@ -18,7 +18,7 @@ using ::testing::ThrowsMessage;
 
 class NamedLocks : public ::testing::Test {
  protected:
-  // The leases are so long that none ends unless the test moves the clock.
+  // The leases are long enough to expire only when the test advances the clock.
   client_options options(const std::string& process, std::chrono::milliseconds lease) {
     client_options all = cluster_.options(process);
     all.lease = lease;
@@ -26,7 +26,7 @@ class NamedLocks : public ::testing::Test {
     return all;
   }
   bool is_free(const std::string& name) { return bob_.try_lock(name).has_value(); }
-  // Of a lock that is held shared: an exclusive request waits for it.
+  // Waits until an exclusive request is queued for a lock that is held in shared mode.
   bool comes_to_be_awaited(const std::string& name) {
     return eventually([&] { return !bob_.try_lock(name, {.shared = true}); });
   }
@@ -36,7 +36,7 @@ class NamedLocks : public ::testing::Test {
   client bob_{options("bob", 600s)};
 };
 
-TEST_F(NamedLocks, GoToWhoWaitsWhenTheyAreReleased) {
+TEST_F(NamedLocks, GrantsLockToWaiterOnRelease) {
   lock first = ann_.lock("job", {.shared = true});
   EXPECT_EQ(bob_.lock("job", {.shared = true}).token(), first.token());
   auto second =
@@ -49,7 +49,7 @@ TEST_F(NamedLocks, GoToWhoWaitsWhenTheyAreReleased) {
   EXPECT_TRUE(is_free("job"));
 }
 
-TEST_F(NamedLocks, NameTheirHolderToWhoWaitsInVainAndWithdrawItsRequest) {
+TEST_F(NamedLocks, TimeoutNamesHolderAndWithdrawsRequest) {
   lock held = ann_.lock("job", {.owner = "the backup", .note = "until six"});
   EXPECT_THAT([&] { (void)bob_.lock("job", {.wait = 1ms}); },
               ThrowsMessage<lock_timeout>(HasSubstr("held by the backup in ann (until six)")));
@@ -57,7 +57,7 @@ TEST_F(NamedLocks, NameTheirHolderToWhoWaitsInVainAndWithdrawItsRequest) {
   EXPECT_TRUE(is_free("job"));
 }
 
-TEST_F(NamedLocks, WithdrawARequestThatIsStopped) {
+TEST_F(NamedLocks, StopWithdrawsRequest) {
   lock held = ann_.lock("job", {.shared = true});
   std::jthread waiter([&](const std::stop_token& stop) {
     EXPECT_THROW((void)bob_.lock("job", {.stop = stop}), unavailable);
@@ -68,7 +68,7 @@ TEST_F(NamedLocks, WithdrawARequestThatIsStopped) {
   EXPECT_TRUE(is_free("job"));
 }
 
-TEST_F(NamedLocks, AreNotReentrantAndRefuseADeadlock) {
+TEST_F(NamedLocks, RejectsReentryAndDeadlock) {
   lock a = ann_.lock("a", {.shared = true});
   const lock b = bob_.lock("b");
   EXPECT_FALSE(bob_.try_lock("b"));
@@ -80,11 +80,11 @@ TEST_F(NamedLocks, AreNotReentrantAndRefuseADeadlock) {
   a.release();
 }
 
-TEST_F(NamedLocks, RefuseABadName) {
+TEST_F(NamedLocks, RejectsInvalidName) {
   EXPECT_THAT([&] { (void)ann_.lock(""); }, ThrowsMessage<misuse>(HasSubstr("1 to 200 bytes")));
 }
 
-TEST_F(NamedLocks, OutliveLostMessagesAndTheirLeader) {
+TEST_F(NamedLocks, SurvivesLostMessagesAndRestart) {
   cluster_.drop_reply(request::acquire_lock);
   lock held = ann_.lock("job");
   cluster_.restart();
@@ -97,7 +97,7 @@ TEST_F(NamedLocks, OutliveLostMessagesAndTheirLeader) {
   EXPECT_EQ(cluster_.faults_left(), 0u);
 }
 
-TEST_F(NamedLocks, AreReleasedLaterIfNoCoordinatorAnswers) {
+TEST_F(NamedLocks, RetriesReleaseAfterOutage) {
   client_options impatient = options("cat", 600s);
   impatient.call_timeout = 2s;
   client cat(impatient);
@@ -108,20 +108,20 @@ TEST_F(NamedLocks, AreReleasedLaterIfNoCoordinatorAnswers) {
   EXPECT_TRUE(eventually([&] { return is_free("job"); }));
 }
 
-TEST_F(NamedLocks, AreLostByTheHoldersClockBeforeOthersCanHaveThem) {
+TEST_F(NamedLocks, HolderSeesExpiryBeforeLockIsRegranted) {
   const lock held = ann_.lock("job");
   cluster_.advance(400s);
   EXPECT_FALSE(held.is_held());
   EXPECT_TRUE(eventually([&] { return held.lost().stop_requested(); }));
   EXPECT_FALSE(is_free("job"));
   const lock next = ann_.lock("another");
-  EXPECT_FALSE(held.is_held()) << "a new lease brings nothing back";
+  EXPECT_FALSE(held.is_held()) << "a new lease must not restore a lost lock";
   cluster_.advance(40s);
   EXPECT_GT(bob_.lock("job").token(), held.token());
   EXPECT_TRUE(next.is_held());
 }
 
-TEST_F(NamedLocks, AreLostAlsoWhileNoCoordinatorAnswers) {
+TEST_F(NamedLocks, ExpiresDuringOutage) {
   const lock held = ann_.lock("job");
   cluster_.stop();
   cluster_.advance(200s);
@@ -130,7 +130,7 @@ TEST_F(NamedLocks, AreLostAlsoWhileNoCoordinatorAnswers) {
   EXPECT_TRUE(eventually([&] { return held.lost().stop_requested(); }));
 }
 
-TEST_F(NamedLocks, AreAskedForAgainIfTheLeaseIsLostWhileWaiting) {
+TEST_F(NamedLocks, ResubmitsRequestIfLeaseExpiresWhileWaiting) {
   lock held = bob_.lock("job", {.shared = true});
   auto waiter = std::async([&] { return ann_.lock("job", {.wait = 1h}).is_held(); });
   EXPECT_TRUE(comes_to_be_awaited("job"));
@@ -139,7 +139,7 @@ TEST_F(NamedLocks, AreAskedForAgainIfTheLeaseIsLostWhileWaiting) {
   EXPECT_TRUE(waiter.get());
 }
 
-TEST_F(NamedLocks, OfATransactionEndWithItWhicheverWayItEnds) {
+TEST_F(NamedLocks, TransactionReleasesLocksOnAnyOutcome) {
   Shelf shelf(Shelf::Ages::as_they_are);
   shelf.commits_alone = true;
   ShelfResource stock(ann_, "stock", shelf);
@@ -156,7 +156,7 @@ TEST_F(NamedLocks, OfATransactionEndWithItWhicheverWayItEnds) {
   EXPECT_EQ(shelf.stock("tea"), 1);
 }
 
-TEST_F(NamedLocks, OfATransactionStayUntilItsOwnWorkIsUndone) {
+TEST_F(NamedLocks, TransactionHoldsLocksUntilLocalRollback) {
   Shelf shelf;
   ShelfResource stock(ann_, "stock", shelf);
   tx one = ann_.begin("one");
@@ -164,7 +164,7 @@ TEST_F(NamedLocks, OfATransactionStayUntilItsOwnWorkIsUndone) {
   stock.in(one).add("tea", 1);
   (void)one.call();
   int refusals = 0;
-  // The second request comes after any release that an earlier call on this connection has caused.
+  // The second request is ordered after any release caused by an earlier call on this connection.
   shelf.fails([&](Shelf::Step, const std::string&) {
     for (int times = 0; times < 2; ++times) refusals += ann_.try_lock("job") ? 0 : 1;
   });
@@ -172,7 +172,7 @@ TEST_F(NamedLocks, OfATransactionStayUntilItsOwnWorkIsUndone) {
   EXPECT_EQ(refusals, 2);
 }
 
-TEST_F(NamedLocks, OfATransactionCannotBeLostWithoutItsRollback) {
+TEST_F(NamedLocks, TransactionRollsBackIfLockIsLost) {
   Shelf shelf(Shelf::Ages::as_they_are);
   shelf.commits_alone = true;
   ShelfResource stock(ann_, "stock", shelf);
@@ -187,7 +187,7 @@ TEST_F(NamedLocks, OfATransactionCannotBeLostWithoutItsRollback) {
   EXPECT_EQ(shelf.stock("tea"), 0);
 }
 
-TEST_F(NamedLocks, OfTransactionsInADeadlockLetOneOfThemBeginAgain) {
+TEST_F(NamedLocks, DeadlockVictimIsRetried) {
   std::atomic<int> attempts{0};
   const auto both = [&](const char* first, const char* second) {
     ann_.run("both", [&](tx& in) {

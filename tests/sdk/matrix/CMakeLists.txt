@@ -1,6 +1,6 @@
 pkg_check_modules(libmariadb REQUIRED IMPORTED_TARGET libmariadb)
 
-# A process that tests kill.
+# The initiator and participant processes that the tests kill.
 vow_test_program(matrix_actor SOURCES actor.cc DEPENDS sdk_postgres sdk_mysql sdk_sqlite)
 
 vow_test_program(sdk_matrix_test
@@ -9,7 +9,7 @@ vow_test_program(sdk_matrix_test
   LINKS GTest::gmock GTest::gtest_main)
 vow_test_runs(sdk_matrix_test VOW_ACTOR matrix_actor)
 
-# Each database and mode beside the others, a selection of cases always and all of them where there is time.
+# Each database runs a sample of the cases under the label slow, and all cases under the label full.
 foreach(database postgres mysql sqlite)
   vow_add_shards(sdk_matrix_${database} 3 slow sdk_matrix_test --gtest_filter=*/${database}_*)
   add_test(NAME sdk_matrix_${database}_all COMMAND sdk_matrix_test --gtest_filter=*/${database}_*

@@ -1,11 +1,10 @@
-// A process of the matrix. It stops where it is told to, says so, and goes on when it is told to, if it is
-// still alive then.
+// An initiator or participant process for the crash matrix. It pauses at the given points so that the test
+// can kill it or another process.
 //
-//   actor initiator|participant COORDINATORS DATABASE MODE ADDRESS SCHEMA DIRECTORY RESOURCE SOCKET NUMBER
-//   POINTS
+//   actor initiator|participant ENDPOINTS DATABASE MODE ADDRESS SCHEMA DIR RESOURCE SOCKET NUMBER POINTS
 //
-// Says, a line each: "ready"; "at POINT", and waits for a line; and the initiator at its end "committed",
-// "rolled back", "unknown" or "failed".
+// It prints "ready" at startup. At each point it prints "at POINT" and waits for a line on stdin. The
+// initiator finally prints "committed", "rolled back", "unknown" or "failed".
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -38,7 +37,7 @@ std::set<std::string> words_of(const std::string& text) {
   return words;
 }
 
-// Stops at each of the points once.
+// A probe that pauses once at each of the given points.
 class StoppingProbe final : public Probe {
  public:
   explicit StoppingProbe(std::set<std::string> points) : points_(std::move(points)) {}
@@ -69,7 +68,7 @@ sockaddr_un address_of(const std::string& path) {
   return address;
 }
 
-// One line each way; empty: there was no answer.
+// Sends one request and returns the response, or an empty string if there was none.
 std::string ask(const std::string& path, const std::string& request) {
   const int line = ::socket(AF_UNIX, SOCK_STREAM, 0);
   const sockaddr_un address = address_of(path);
@@ -95,7 +94,7 @@ int initiate(client& mine, Place& here, const std::string& participant, int numb
       here.leave(in, number);
       call there = in.call();
       const std::string answer = ask(participant, there.headers().at(std::string(context_header)));
-      if (answer.empty()) throw std::runtime_error("the participant did not answer");
+      if (answer.empty()) throw std::runtime_error("the participant did not respond");
       there.answered({{std::string(branches_header), answer}});
     });
     say("committed");
@@ -166,7 +165,7 @@ int main(int count, char** words) {
     const int number = std::stoi(words[10]);
     if (std::string(words[1]) == "participant") return participate(mine, *here, words[9], number);
     say("ready");
-    if (number == 0) {  // takes the place of one that was killed
+    if (number == 0) {  // replaces a killed process and only runs recovery
       std::string until_killed;
       while (std::getline(std::cin, until_killed)) {
       }

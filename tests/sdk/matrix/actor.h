@@ -1,4 +1,4 @@
-// A process of the matrix (actor.cc), as its test holds it.
+// The test's handle to an actor process (actor.cc).
 #pragma once
 
 #include <chrono>
@@ -44,7 +44,7 @@ class Actor {
   }
 
   [[nodiscard]] bool is_alive() const { return process_ > 0; }
-  // Returns when it is gone.
+  // Kills the process and waits for it to exit.
   void kill() {
     if (process_ <= 0) return;
     ::kill(process_, SIGKILL);
@@ -52,7 +52,7 @@ class Actor {
     process_ = 0;
   }
   void go_on() const { (void)!::write(to_, "\n", 1); }
-  // A whole line, if it has said one.
+  // Returns the next complete line of output, or nullopt if none is available.
   [[nodiscard]] std::optional<std::string> heard() {
     char buffer[256];
     const ssize_t size = ::read(from_, buffer, sizeof(buffer));
@@ -63,7 +63,7 @@ class Actor {
     text_.erase(0, end + 1);
     return line;
   }
-  // To wait on.
+  // Returns the descriptor to poll for output.
   [[nodiscard]] int voice() const { return from_; }
 
  private:

@@ -1,12 +1,13 @@
-// Whoever is killed at whatever step: all agree, nothing is left prepared, and each effect happened once.
+// Crash matrix: whichever process is killed at whichever step, both databases agree, no branch stays
+// prepared, and each effect is applied at most once.
 //
-// A transaction leaves an effect in the initiator's database and one in the participant's, which it calls. At
-// a step of one of the two, somebody is killed: the process of the one or the other, the coordinator's
-// leader, or the database server; in some cases somebody else at another step too. Then all is mended, and
-// looked at.
+// A transaction writes an effect to the initiator's database and calls a participant, which writes one to its
+// own. At a chosen step, the test kills the initiator, the participant, the coordinator's leader or the
+// database server. Some cases add a second kill at another step. The test then restarts the victims and
+// checks the databases.
 //
-// VOW_MATRIX=all plays each step with each victim in each mode, and many pairs. VOW_MATRIX_CASE plays those
-// whose description has that text; with VOW_ACTOR_LOG the processes say what they do.
+// VOW_MATRIX=all runs every combination of step, victim and mode, and many pairs of kills. VOW_MATRIX_CASE
+// selects cases by a substring of their description. VOW_ACTOR_LOG enables the actors' logs.
 #include <cstdlib>
 #include <string>
 #include <tuple>
@@ -32,7 +33,7 @@ const std::vector<std::string> modes{"xa", "tcc", "hooks"};
 
 struct Point {
   Side side;
-  std::string step;  // "before prepare"
+  std::string step;  // for example "before prepare"
 };
 
 struct Kill {
@@ -80,7 +81,7 @@ std::vector<Case> all_cases(bool has_server, bool everything) {
         if (everything || is_chosen) all.push_back({modes[m], {kill(p, v)}});
       }
     }
-    // Somebody else, at a later step.
+    // Add cases with a second kill at a later step.
     for (std::size_t further = 1; further < points.size(); ++further) {
       const bool is_chosen = p % 2 == 0 && further == 1 + p % 5;
       if (!is_chosen && !(everything && further % 5 == p % 5)) continue;
@@ -106,7 +107,7 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
                                                stage_->coordinators(), how.database, how.mode, how.address,
                                                how.schema, how.directory, how.resource, stage_->socket(),
                                                std::to_string(number), number == 0 ? "" : points});
-    if (!hears(*actor, "ready")) throw std::runtime_error("a process did not start");
+    if (!hears(*actor, "ready")) throw std::runtime_error("the actor did not start");
     return actor;
   }
   static bool hears(Actor& actor, const std::string& wanted) {
@@ -131,7 +132,7 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
         return stage_->kill_database();
     }
   }
-  // One of them has come to a point.
+  // Performs the kills planned for the point that `actor` has reached, then resumes the actor.
   void at_point(Actor& who, Side side, const std::string& step, const Case& of) {
     for (const Kill& each : of.kills) {
       if (each.at.side != side || each.at.step != step) continue;
@@ -140,7 +141,7 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
     }
     if (who.is_alive()) who.go_on();
   }
-  // What the initiator said at its end; nothing if it was killed.
+  // Runs the case and returns the outcome printed by the initiator, or an empty string if it was killed.
   std::string play(const Case& of) {
     const auto until = Clock::now() + 60s;
     while (Clock::now() < until) {
@@ -155,10 +156,10 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
       pollfd voices[] = {{initiator_->voice(), POLLIN, 0}, {participant_->voice(), POLLIN, 0}};
       ::poll(voices, participant_->is_alive() ? 2 : 1, 100);
     }
-    ADD_FAILURE() << "the initiator did not come to an end";
+    ADD_FAILURE() << "the initiator timed out";
     return {};
   }
-  // Those that live go on; in the place of those that were killed come others.
+  // Restarts stopped servers and replaces killed actors.
   void mend(const Case& of) {
     stage_->heal();
     if (!initiator_->is_alive()) initiator_ = start(Side::initiator, of, 0);
@@ -167,7 +168,7 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
   bool comes_to_rest(const Case& of) {
     const auto until = Clock::now() + 30s;
     while (Clock::now() < until) {
-      // Phase two may come to points still.
+      // Phase two may still reach pause points.
       for (Actor* who : {initiator_.get(), participant_.get()}) {
         while (const auto line = who->heard()) {
           const Side side = who == initiator_.get() ? Side::initiator : Side::participant;
@@ -181,8 +182,8 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
     return false;
   }
 
-  // Whether somebody was killed: a transaction that is slow ends at its deadline, before it comes to the
-  // point.
+  // Runs and verifies one case. Returns false if nothing was killed, which happens when a slow transaction
+  // times out before it reaches the kill point.
   bool run(const Case& of) {
     SCOPED_TRACE(describe(of));
     const int number = ++number_;
@@ -191,7 +192,7 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
     initiator_ = start(Side::initiator, of, number);
     const std::string said = play(of);
     mend(of);
-    EXPECT_TRUE(comes_to_rest(of)) << stage_->leftovers() << " left, " << stage_->unfinished()
+    EXPECT_TRUE(comes_to_rest(of)) << stage_->leftovers() << " leftovers, " << stage_->unfinished()
                                    << " unfinished";
     const int here = stage_->effects(Side::initiator, number);
     const int there = stage_->effects(Side::participant, number);
@@ -222,28 +223,28 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
   int committed_ = 0;
 };
 
-TEST_P(Matrix, AllAgreeWhoeverIsKilled) {
+TEST_P(Matrix, StaysAtomicUnderCrashes) {
   const bool everything = std::getenv("VOW_MATRIX") != nullptr;
   std::vector<Case> cases = all_cases(database_ != "sqlite", everything);
   std::erase_if(cases, [&](const Case& each) { return each.mode != mode_; });
-  const char* const only = std::getenv("VOW_MATRIX_CASE");  // a part of its description
+  const char* const only = std::getenv("VOW_MATRIX_CASE");  // substring of the description
   for (const Case& each : cases) {
     if (only != nullptr && describe(each).find(only) == std::string::npos) continue;
     const auto began = Clock::now();
     bool has_come = false;
     for (int plays = 0; plays < 5 && !has_come; ++plays) has_come = run(each);
-    EXPECT_TRUE(has_come) << "nobody came to the point: " << describe(each);
+    EXPECT_TRUE(has_come) << "the kill point was not reached: " << describe(each);
     std::printf("%4lld ms  %s\n", static_cast<long long>((Clock::now() - began) / 1ms),
                 describe(each).c_str());
     std::fflush(stdout);
     if (HasFatalFailure()) break;
   }
   if (only != nullptr) return;
-  EXPECT_GT(committed_, 0) << "no kill came late enough";
-  EXPECT_LT(committed_, static_cast<int>(cases.size())) << "no kill came early enough";
+  EXPECT_GT(committed_, 0) << "no case committed";
+  EXPECT_LT(committed_, static_cast<int>(cases.size())) << "every case committed";
 }
 
-INSTANTIATE_TEST_SUITE_P(On, Matrix,
+INSTANTIATE_TEST_SUITE_P(Databases, Matrix,
                          ::testing::Combine(::testing::Values("postgres", "mysql", "sqlite"),
                                             ::testing::ValuesIn(modes)),
                          [](const auto& of) { return std::get<0>(of.param) + "_" + std::get<1>(of.param); });

@@ -1,4 +1,4 @@
-// A place where a transaction leaves an effect: a database of each kind, in each mode.
+// Writes a transaction's effect to each kind of database in each branch mode.
 #pragma once
 
 #include <filesystem>
@@ -17,20 +17,20 @@ namespace vow::sdk {
 struct PlaceOptions {
   std::string database;   // "postgres", "mysql" or "sqlite"
   std::string mode;       // "xa", "tcc" or "hooks"
-  std::string address;    // a connection string, a socket, a file
-  std::string schema;     // MariaDB's database
-  std::string directory;  // for effects outside of databases
+  std::string address;    // connection string, socket path or file path
+  std::string schema;     // MariaDB database name
+  std::string directory;  // holds the effects of the hooks mode
   std::string resource;
 };
 
 class Place {
  public:
   virtual ~Place() = default;
-  // The effect of that number, as a part of `in`.
+  // Writes the effect with the given number as part of `txn`.
   virtual void leave(tx& in, int number) = 0;
 };
 
-// Files stand for what is outside of databases. Each step may come again.
+// Returns a hooks action that uses files as its external effect. Each hook is idempotent.
 inline action effect_outside(resource& on, const std::string& directory) {
   const auto file = [directory](const std::string& number, const char* state) {
     return std::filesystem::path(directory) / (number + state);
@@ -48,7 +48,8 @@ inline action effect_outside(resource& on, const std::string& directory) {
   return on.hooks("effect", prepare, commit, rollback);
 }
 
-// `Resource`: of an adapter; `run`: how a statement is run on what its enlist() and its actions give.
+// `Resource` is an adapter's resource type. `Run` executes a statement on the handle that enlist() returns
+// and actions receive.
 template <class Resource, class Run>
 class PlaceIn final : public Place {
  public:
@@ -89,7 +90,7 @@ inline std::unique_ptr<Place> open_place(client& of, const PlaceOptions& how) {
   if (how.database == "postgres") {
     const auto connect = [dsn = how.address] { return std::make_unique<pqxx::connection>(dsn); };
     postgres::options options;
-    options.allow_forgetful_server = true;  // the machine does not lose its power
+    options.allow_forgetful_server = true;  // these tests do not simulate power loss
     return make(std::make_unique<postgres::resource>(of, how.resource, connect, options),
                 [](pqxx::transaction_base& db, const std::string& sql) { db.exec(sql); });
   }

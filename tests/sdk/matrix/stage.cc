@@ -47,7 +47,7 @@ class PostgresStage final : public Stage {
   const std::string here_ = server_.dsn(server_.new_database());
   const std::string there_ = server_.dsn(server_.new_database());
   mutable std::mutex mutex_;
-  mutable std::map<Side, pqxx::connection> connections_;  // kept, because each new one is a process
+  mutable std::map<Side, pqxx::connection> connections_;  // cached, because each connection forks a backend
 };
 
 class MysqlStage final : public Stage {
@@ -66,7 +66,7 @@ class MysqlStage final : public Stage {
  protected:
   int ask(Side side, const std::string& sql) const override { return std::stoi(run(side, sql).at(0).at(0)); }
   int prepared(Side side) const override {
-    // The list is the server's; half of it for each side would be as true.
+    // XA RECOVER lists the whole server, so count it for one side only.
     return side == Side::initiator ? static_cast<int>(run(side, "XA RECOVER").size()) : 0;
   }
   bool has_records(Side side) const override { return !run(side, "SHOW TABLES LIKE 'vow_branch'").empty(); }
@@ -92,7 +92,7 @@ class SqliteStage final : public Stage {
 
  protected:
   int ask(Side side, const std::string& sql) const override { return run(side, sql); }
-  int prepared(Side) const override { return 0; }  // they are records
+  int prepared(Side) const override { return 0; }  // prepared branches are rows in vow_branch
   bool has_records(Side side) const override {
     return ask(side, "SELECT count(*) FROM sqlite_schema WHERE name = 'vow_branch'") > 0;
   }
@@ -101,7 +101,7 @@ class SqliteStage final : public Stage {
  private:
   int run(Side side, const std::string& sql) const {
     sqlite3* file = nullptr;
-    if (sqlite3_open(address(side).c_str(), &file) != SQLITE_OK) throw std::runtime_error("no file");
+    if (sqlite3_open(address(side).c_str(), &file) != SQLITE_OK) throw std::runtime_error("cannot open the database");
     sqlite3_busy_timeout(file, 10'000);
     int first = 0;
     const auto keep = [](void* into, int, char** values, char**) {

@@ -1,5 +1,5 @@
-// Where the matrix is played: a cell of three, and two databases of one kind with a table for effects in
-// each.
+// The environment of the crash matrix: a three-node cluster and two databases of one kind, each with an
+// effect table.
 #pragma once
 
 #include <filesystem>
@@ -28,20 +28,20 @@ class Stage {
   [[nodiscard]] std::string socket() const { return directory_.path() + "/participant"; }
 
   void kill_leader();
-  // Does nothing where there is no server.
+  // Does nothing for SQLite, which has no server.
   virtual void kill_database() {}
   virtual void heal();
 
-  // How many effects of that number are there for good; and how many things are left in the midst of
-  // something.
+  // Returns the number of committed effects with the given number.
   [[nodiscard]] int effects(Side side, int number) const;
+  // Returns the number of prepared branches and tentative effects on both sides.
   [[nodiscard]] int leftovers() const;
   [[nodiscard]] std::uint64_t unfinished() { return cell_.figures().unfinished; }
 
   static std::unique_ptr<Stage> make(const std::string& database);
 
  protected:
-  // The number that `sql` gives in the database of that side, on a connection of its own.
+  // Runs `sql` on a separate connection to the side's database and returns its integer result.
   [[nodiscard]] virtual int ask(Side side, const std::string& sql) const = 0;
   [[nodiscard]] virtual int prepared(Side side) const = 0;
   [[nodiscard]] virtual bool has_records(Side side) const = 0;

@@ -1,4 +1,4 @@
-// The headers in which a transaction travels: they come from other programs, and may be anything.
+// Tests parsing of the propagation headers, which are untrusted input.
 #include "participant-sdk/propagation/context.h"
 
 #include <gtest/gtest.h>
@@ -13,7 +13,7 @@ namespace {
 const std::string xid =
     txn::to_string(txn::Xid{.cell = 7, .incarnation = 1, .term = 2, .timeout_s = 60, .sequence = 9});
 
-TEST(Context, IsReadAsItWasWritten) {
+TEST(Context, RoundTrips) {
   for (const Path path : {root_path, call_path(root_path, 1), ~Path{0}}) {
     const Context context{xid, path};
     EXPECT_EQ(parse_context(encode(context)), context);
@@ -21,7 +21,7 @@ TEST(Context, IsReadAsItWasWritten) {
   EXPECT_EQ(encode(Context{xid, 0xab}), "1." + xid + ".00000000000000ab");
 }
 
-TEST(Context, SaysWhereTheTransactionHasWorkWhateverItIsCalled) {
+TEST(Context, RoundTripsArbitraryResourceNames) {
   using Names = std::vector<std::string>;
   for (const Names& names : {Names{}, Names{"orders-db"}, Names{"orders-db", "a,b.c%2", "Größe"}}) {
     const Context context{xid, 1, 1'700'000'000'000, names};
@@ -34,7 +34,7 @@ TEST(Context, SaysWhereTheTransactionHasWorkWhateverItIsCalled) {
   EXPECT_EQ(parse_context(good + ".1." + std::string(65, 'a')), std::nullopt);
 }
 
-TEST(Context, IsFoundInHeadersOfAnyCase) {
+TEST(Context, HeaderNameIsCaseInsensitive) {
   EXPECT_TRUE(is_header("@AZ[az", "@az[az"));
   EXPECT_EQ(context_of({{"Vow-Context", encode(Context{xid, 1})}}), (Context{xid, 1}));
   EXPECT_EQ(context_of({{"vow-contexts", encode(Context{xid, 1})}}), std::nullopt);
@@ -45,18 +45,18 @@ TEST(Context, IsFoundAmongOtherHeaders) {
             (Context{xid, 1}));
 }
 
-TEST(Context, IsReadUpToEachLimitAndNotBeyond) {
+TEST(Context, EnforcesLimits) {
   const Context largest{xid, 1, txn::Xid::begin_ms_max, std::vector(resources_max, std::string(64, 'a'))};
   EXPECT_EQ(parse_context(encode(largest)), largest);
   EXPECT_EQ(parse_context(encode(largest) + ",b"), std::nullopt);
   Context more = largest;
   more.works_in.emplace_back("b");
-  EXPECT_EQ(encode(more), encode(largest)) << "it is written so that it can be read";
+  EXPECT_EQ(encode(more), encode(largest)) << "encode() must truncate to what the parser accepts";
   ++more.begun_ms;
   EXPECT_EQ(parse_context(encode(more)), std::nullopt);
 }
 
-TEST(Context, OfAnotherVersionOrFormIsRefused) {
+TEST(Context, RejectsOtherVersionOrFormat) {
   const std::string good = encode(Context{xid, 1});
   EXPECT_EQ(parse_context("2" + good.substr(1)), std::nullopt);
   EXPECT_EQ(parse_context(good + "0"), std::nullopt);
@@ -64,7 +64,7 @@ TEST(Context, OfAnotherVersionOrFormIsRefused) {
     EXPECT_EQ(parse_context(good.substr(0, size)), std::nullopt);
 }
 
-TEST(Branches, AreReadAsTheyWereWritten) {
+TEST(Branches, RoundTrip) {
   for (std::size_t count = 0; count < 5; ++count) {
     std::vector<preparation> branches;
     for (std::size_t i = 0; i < count; ++i)
@@ -73,24 +73,24 @@ TEST(Branches, AreReadAsTheyWereWritten) {
   }
 }
 
-TEST(Branches, AreAThousandAtMost) {
+TEST(Branches, AreLimitedToOneThousand) {
   const std::vector<preparation> most(1'000, {xid, "b", 1});
   EXPECT_EQ(parse_branches(encode(most), xid), most);
   EXPECT_EQ(parse_branches(encode(most) + ",1.b.1", xid), std::nullopt);
 }
 
-TEST(Branches, ThatAreSharedHaveNoNonceYet) {
+TEST(Branches, AllowZeroNonceForSharedBranch) {
   EXPECT_EQ(parse_branches("1.b.0", xid), (std::vector<preparation>{{xid, "b", 0}}));
 }
 
-TEST(Branches, ThatCannotBeAreRefused) {
+TEST(Branches, RejectMalformedInput) {
   for (const char* text : {"", "2", "1.", "1.b", "1.b.", "1.b.x", "1.B.1", "1.b.1,", ",1.b.1",
                            "1.b.1099511627776", "1.b.-1", "1.toolongname.1", "1.b.1 ", "1.b.1,1"}) {
     EXPECT_EQ(parse_branches(text, xid), std::nullopt) << text;
   }
 }
 
-TEST(Branches, AndContextsThatAreSpoiltAreReadOrRefusedAndNothingElse) {
+TEST(Branches, ParsersSurviveCorruptInput) {
   Random random(1);
   const std::string branches = encode(std::vector<preparation>{{xid, "a", 1}, {xid, "b", 2}});
   for (int i = 0; i < 20'000; ++i) {

@@ -1,4 +1,4 @@
-// A transaction that travels: a shop calls the payment service, each with a client and a database of its own.
+// Tests transaction propagation: a shop calls a payment service, and each has its own client and database.
 #include <atomic>
 #include <future>
 #include <optional>
@@ -23,7 +23,7 @@ class ServeTest : public World {
     connect(shop_);
     connect(payments_);
   }
-  // The payment service: takes money from the account.
+  // The payment service's handler: debits the account.
   reply pay(const headers& request) {
     ++requests_;
     return payments_.serve("pay", request, [&](tx& in) {
@@ -31,7 +31,7 @@ class ServeTest : public World {
       accounts_.in(in).add("money", -10);
     });
   }
-  // The shop's part, and its call of the payment service.
+  // Records an order and calls the payment service through `send`.
   void order(tx& in, const std::function<headers(const headers&)>& send) {
     orders_.in(in).add("order", 1);
     call paying = in.call();
@@ -53,15 +53,15 @@ class ServeTest : public World {
   std::atomic<int> payments_made_{0};
 };
 
-TEST_F(ServeTest, BothCommitAndTheCallerSeesItDone) {
+TEST_F(ServeTest, CommitsBothBeforeRunReturns) {
   shop_.run("order",
             [&](tx& in) { order(in, [&](const headers& request) { return pay(request).headers; }); });
-  EXPECT_EQ(account_shelf_.stock("money"), -10) << "run() returns once it is done everywhere";
+  EXPECT_EQ(account_shelf_.stock("money"), -10) << "run() must wait for phase two of all branches";
   expect_orders(1);
 }
 
-// Its votes are lost with it, and the next one knows of none: nobody would say that the transaction is over.
-TEST_F(ServeTest, WhatItHasVotedForEndsAtOnceWhenAnotherLeaderComes) {
+// Votes are lost with the old leader, so the new leader never sends a rollback command.
+TEST_F(ServeTest, RollsBackVotedBranchOnLeaderChange) {
   Shelf shelf;
   client_options patient = options("patient");
   patient.recovery_interval = std::chrono::hours(1);
@@ -69,14 +69,14 @@ TEST_F(ServeTest, WhatItHasVotedForEndsAtOnceWhenAnotherLeaderComes) {
   client bank(patient);
   connect(bank);
   ShelfResource accounts(bank, "other-accounts-db", shelf);
-  ASSERT_TRUE(eventually([&] { return shelf.looks > 0; })) << "that it looks by itself is over";
+  ASSERT_TRUE(eventually([&] { return shelf.looks > 0; })) << "the initial recovery scan did not run";
   const auto place = [&](tx& in) {
     call paying = in.call();
     paying.answered(
         bank.serve("pay", paying.headers(), [&](tx& part) { accounts.in(part).add("money", -10); }).headers);
     cell_.stop(0);
     cell_.start(0);
-    EXPECT_TRUE(eventually([&] { return shelf.prepared() == 0; })) << "it waits to be told";
+    EXPECT_TRUE(eventually([&] { return shelf.prepared() == 0; })) << "the branch is still waiting for a command";
   };
   EXPECT_THROW(shop_.run("order", {.retry = retry::never()}, place), rolled_back);
   EXPECT_EQ(shelf.stock("money"), 0);
@@ -84,7 +84,7 @@ TEST_F(ServeTest, WhatItHasVotedForEndsAtOnceWhenAnotherLeaderComes) {
 
 void wait_until_past(const tx& deadline_of) { std::this_thread::sleep_until(deadline_of.deadline() + 200ms); }
 
-TEST_F(ServeTest, NothingIsPreparedAfterTheDeadline) {
+TEST_F(ServeTest, DoesNotPrepareAfterDeadline) {
   std::atomic<int> prepares{0};
   account_shelf_.fails(
       [&](Shelf::Step step, const std::string&) { prepares += step == Shelf::Step::prepare; });
@@ -105,15 +105,16 @@ TEST_F(ServeTest, NothingIsPreparedAfterTheDeadline) {
   expect_orders(0);
 }
 
-// It would keep others waiting until somebody looks for what is left, and they would be too late in turn.
-TEST_F(ServeTest, WhatIsPreparedTooLateIsRolledBackAtOnce) {
+// Otherwise the branch would block other transactions until the next recovery scan, and they would miss their
+// deadlines too.
+TEST_F(ServeTest, ImmediatelyRollsBackBranchPreparedTooLate) {
   Shelf shelf;
   client_options patient = options("patient");
   patient.recovery_interval = std::chrono::hours(1);
   client bank(patient);
   connect(bank);
   ShelfResource accounts(bank, "other-accounts-db", shelf);
-  ASSERT_TRUE(eventually([&] { return shelf.looks > 0; })) << "that it looks by itself is over";
+  ASSERT_TRUE(eventually([&] { return shelf.looks > 0; })) << "the initial recovery scan did not run";
   const auto place = [&](tx& in) {
     call paying = in.call();
     shelf.fails([&](Shelf::Step step, const std::string&) {
@@ -127,18 +128,19 @@ TEST_F(ServeTest, WhatIsPreparedTooLateIsRolledBackAtOnce) {
   EXPECT_EQ(shelf.stock("money"), 0);
 }
 
-TEST_F(ServeTest, BothRollBackIfTheCallerThrows) {
+TEST_F(ServeTest, RollsBackBothIfCallerThrows) {
   EXPECT_THROW(shop_.run("order",
                          [&](tx& in) {
                            order(in, [&](const headers& request) { return pay(request).headers; });
-                           throw std::logic_error("changed my mind");
+                           throw std::logic_error("application error");
                          }),
                std::logic_error);
   expect_orders(0);
 }
 
-TEST_F(ServeTest, TheServiceRollsBackWhileTheCallerWaitsForItsOwnDatabase) {
-  // A new resource makes the client open a new session. It logs that before it uses the session, and is held there.
+TEST_F(ServeTest, RemoteRollbackDoesNotWaitForLocalRollback) {
+  // Adding a resource makes the client open a new session. The client logs that before using the session, so
+  // the log callback can block it there.
   std::atomic<bool> holds{false}, is_held{false};
   client_options held = options("another shop");
   held.log = [&](log_level, std::string_view message) {
@@ -173,7 +175,7 @@ TEST_F(ServeTest, TheServiceRollsBackWhileTheCallerWaitsForItsOwnDatabase) {
   }
 }
 
-TEST_F(ServeTest, BothRollBackIfTheServiceThrows) {
+TEST_F(ServeTest, RollsBackBothIfServiceThrows) {
   account_shelf_.fails([](Shelf::Step step, const std::string&) {
     if (step == Shelf::Step::work) throw std::runtime_error("no such account");
   });
@@ -183,7 +185,7 @@ TEST_F(ServeTest, BothRollBackIfTheServiceThrows) {
   expect_orders(0);
 }
 
-TEST_F(ServeTest, ARepeatedRequestChargesOnce) {
+TEST_F(ServeTest, DeduplicatesRetriedRequest) {
   shop_.run("order", [&](tx& in) {
     order(in, [&](const headers& request) {
       const reply first = pay(request);
@@ -199,7 +201,7 @@ TEST_F(ServeTest, ARepeatedRequestChargesOnce) {
   expect_orders(1);
 }
 
-TEST_F(ServeTest, ARequestThatIsRepeatedWhileTheFirstOneRunsChargesOnce) {
+TEST_F(ServeTest, DeduplicatesConcurrentRetry) {
   shop_.run("order", [&](tx& in) {
     order(in, [&](const headers& request) {
       headers other;
@@ -214,7 +216,7 @@ TEST_F(ServeTest, ARequestThatIsRepeatedWhileTheFirstOneRunsChargesOnce) {
   expect_orders(1);
 }
 
-TEST_F(ServeTest, ARepeatedRequestGetsTheSameBody) {
+TEST_F(ServeTest, ReplaysResponseBody) {
   int receipts = 0;
   const auto pay_for_receipt = [&](const headers& request) {
     return payments_.serve("pay", request, [&](tx& in) {
@@ -233,7 +235,7 @@ TEST_F(ServeTest, ARepeatedRequestGetsTheSameBody) {
   expect_orders(1);
 }
 
-TEST_F(ServeTest, ARequestWhoseAnswerIsTooLongToBeKeptIsNotAnsweredTwice) {
+TEST_F(ServeTest, FailsRetryIfResponseIsTooLargeToCache) {
   const auto pay_for_much = [&](const headers& request, std::size_t size) {
     return payments_.serve("pay", request, [&](tx& in) {
       accounts_.in(in).add("money", -10);
@@ -259,8 +261,8 @@ TEST_F(ServeTest, ARequestWhoseAnswerIsTooLongToBeKeptIsNotAnsweredTwice) {
   expect_orders(1);
 }
 
-TEST_F(ServeTest, TheOldestAnswersAreForgottenIfTheyAreTooManyBytes) {
-  // Each nearly as long as may be kept, and together more than all may be.
+TEST_F(ServeTest, EvictsOldestResponsesAtByteLimit) {
+  // Each response is at the per-entry limit, and together they exceed the cache's capacity.
   constexpr std::size_t size = 64 << 10;
   constexpr int calls = 1 + (64 << 20) / static_cast<int>(size);
   int answers = 0;
@@ -283,7 +285,7 @@ TEST_F(ServeTest, TheOldestAnswersAreForgottenIfTheyAreTooManyBytes) {
   });
 }
 
-TEST_F(ServeTest, WorkThatMayEndBetterNextTimeIsRolledBackAndSaysSo) {
+TEST_F(ServeTest, ReportsTransientErrorAsRetryableRollback) {
   account_shelf_.fails([this](Shelf::Step step, const std::string&) {
     if (step == Shelf::Step::work && requests_ == 1) throw std::runtime_error("deadlock");
   });
@@ -297,17 +299,17 @@ TEST_F(ServeTest, WorkThatMayEndBetterNextTimeIsRolledBackAndSaysSo) {
         EXPECT_TRUE(why.retryable());
         throw;
       } catch (const std::exception& why) {
-        ADD_FAILURE() << "its caller would not know what kind of failure that is: " << why.what();
+        ADD_FAILURE() << "the caller cannot classify this exception: " << why.what();
         throw;
       }
     });
   });
-  EXPECT_EQ(requests_, 2) << "run() has tried again, as it would after a deadlock of its own";
+  EXPECT_EQ(requests_, 2) << "run() must retry, as after a local deadlock";
   expect_orders(1);
 }
 
-TEST_F(ServeTest, ARequestThatWasServedElsewhereIsRolledBackAndMayBeTriedAgain) {
-  // As a database does that has a branch prepared for the first request.
+TEST_F(ServeTest, RetriesIfAnotherInstanceServedRequest) {
+  // Simulate a database that already holds a prepared branch for the first request.
   account_shelf_.fails([this](Shelf::Step step, const std::string& name) {
     preparation found;
     EXPECT_TRUE(preparation::parse(name, found));
@@ -330,7 +332,7 @@ TEST_F(ServeTest, ARequestThatWasServedElsewhereIsRolledBackAndMayBeTriedAgain) 
   expect_orders(1);
 }
 
-TEST_F(ServeTest, ARequestThatComesAgainElsewhereAfterTheEndChargesOnce) {
+TEST_F(ServeTest, RejectsRetryOnAnotherInstanceAfterCommit) {
   headers sent;
   shop_.run("order", [&](tx& in) {
     order(in, [&](const headers& request) {
@@ -338,7 +340,7 @@ TEST_F(ServeTest, ARequestThatComesAgainElsewhereAfterTheEndChargesOnce) {
       return pay(request).headers;
     });
   });
-  // Another instance of the service, which knows nothing of the first request.
+  // Another instance of the service, which has not seen the first request.
   client another(options("payments"));
   ShelfResource accounts(another, "accounts-db", account_shelf_);
   EXPECT_THROW((void)another.serve("pay", sent, [&](tx& in) { accounts.in(in).add("money", -10); }),
@@ -346,18 +348,18 @@ TEST_F(ServeTest, ARequestThatComesAgainElsewhereAfterTheEndChargesOnce) {
   expect_orders(1);
 }
 
-TEST_F(ServeTest, ACallWithoutAnswerKeepsTheTransactionFromCommitting) {
+TEST_F(ServeTest, IncompleteCallPreventsCommit) {
   const auto result = shop_.try_run("order", {.retry = retry::never()}, [&](tx& in) {
     orders_.in(in).add("order", 1);
     call paying = in.call();
-    (void)pay(paying.headers());  // and its answer is lost
+    (void)pay(paying.headers());  // the response is lost
   });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-5007");
   expect_orders(0);
 }
 
-TEST_F(ServeTest, AServiceMayCallAnother) {
+TEST_F(ServeTest, SupportsNestedCalls) {
   Shelf ledger_shelf;
   client books(options("books"));
   ShelfResource ledger(books, "ledger-db", ledger_shelf);
@@ -380,7 +382,7 @@ TEST_F(ServeTest, AServiceMayCallAnother) {
   expect_orders(1);
 }
 
-TEST_F(ServeTest, AServiceThatFailsAfterItsOwnCallLeavesTheRollbackToItsCaller) {
+TEST_F(ServeTest, FailedServiceLeavesNestedRollbackToInitiator) {
   Shelf ledger_shelf;
   client books(options("books"));
   ShelfResource ledger(books, "ledger-db", ledger_shelf);
@@ -399,7 +401,7 @@ TEST_F(ServeTest, AServiceThatFailsAfterItsOwnCallLeavesTheRollbackToItsCaller) 
   EXPECT_EQ(ledger_shelf.stock("entry"), 0);
 }
 
-TEST_F(ServeTest, TwoServicesMayBeAskedAtOnce) {
+TEST_F(ServeTest, SupportsParallelCalls) {
   client stock(options("stock"));
   connect(stock);
   Shelf shelf;
@@ -410,7 +412,7 @@ TEST_F(ServeTest, TwoServicesMayBeAskedAtOnce) {
       call asking = in.call();
       const auto work = [&](tx& part) {
         ++at_work;
-        EXPECT_TRUE(eventually([&] { return at_work == 2; })) << "they are asked one after the other";
+        EXPECT_TRUE(eventually([&] { return at_work == 2; })) << "the calls ran sequentially";
         on.in(part).add(what, -10);
       };
       asking.answered(service.serve("take", asking.headers(), work).headers);
@@ -423,19 +425,19 @@ TEST_F(ServeTest, TwoServicesMayBeAskedAtOnce) {
   EXPECT_EQ(shelf.stock("thing"), -10);
 }
 
-TEST_F(ServeTest, WhatIsNoContextIsRefused) {
+TEST_F(ServeTest, RejectsInvalidContext) {
   for (const headers& request :
        {headers{}, headers{{"vow-context", "1.nonsense"}}, headers{{"vow-context", ""}}}) {
     try {
       (void)payments_.serve("pay", request, [](tx&) {});
-      FAIL() << "it was served";
+      FAIL() << "expected vow::misuse";
     } catch (const misuse& why) {
       EXPECT_EQ(why.code(), "VOW-5008");
     }
   }
 }
 
-TEST_F(ServeTest, AnAnswerThatSaysNothingOfBranchesIsRefused) {
+TEST_F(ServeTest, RejectsResponseWithoutBranches) {
   const auto result = shop_.try_run("order", {.retry = retry::never()}, [&](tx& in) {
     order(in, [&](const headers& request) {
       (void)pay(request);

@@ -1,4 +1,4 @@
-// Sagas whose steps are local transactions of services: the same in all databases.
+// Tests sagas whose steps are local transactions, on every database.
 #include <atomic>
 #include <chrono>
 #include <mutex>
@@ -22,12 +22,13 @@ class SagasTest : public World {
 
   void serve() {
     prices_->saga_step("raise", changes(1), changes(-1));
-    prices_->saga_step("tell", [this](auto&&, const branch_info& about, std::string&) {
+    prices_->saga_step("notify", [this](auto&&, const branch_info& about, std::string&) {
       const std::lock_guard lock(mutex_);
       told_ = about.input;
     });
   }
-  // Does what its input says: "refuse", "fail twice", or anything else.
+  // Returns a step that changes the price by `sign`. The inputs "refuse" and "fail twice" make it refuse or
+  // fail.
   auto changes(int sign) {
     return [this, sign](auto&& db, const branch_info& about, std::string& output) {
       if (about.input == "\"refuse\"") throw refused("sold out");
@@ -53,7 +54,7 @@ class SagasTest : public World {
 
   Database in_;
   std::atomic<int> failures_ = 0;
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::string told_;
   std::string done_;
   client client_{options()};
@@ -64,9 +65,9 @@ TYPED_TEST_SUITE(SagasTest, Databases, NameOfDatabase);
 constexpr const char* three_steps = R"({"name": "inflation", "input": 7, "steps": [
   {"name": "first", "call": "prices/raise", "input": "$.input"},
   {"name": "second", "call": "prices/raise", "input": ["$.steps.first.of"], "pivot": true},
-  {"name": "tell", "call": "prices/tell", "input": "$.steps.second"}]})";
+  {"name": "notify", "call": "prices/notify", "input": "$.steps.second"}]})";
 
-TYPED_TEST(SagasTest, BeginWithTheirTransactionAndPassOnWhatStepsReturn) {
+TYPED_TEST(SagasTest, StartOnCommitAndPassStepOutputs) {
   this->client_.run("begin", [&](tx& in) {
     TypeParam::ask(this->prices_->enlist(in), "update price set cents = 100 where item = 'tea'");
     in.then(three_steps);
@@ -75,7 +76,7 @@ TYPED_TEST(SagasTest, BeginWithTheirTransactionAndPassOnWhatStepsReturn) {
   EXPECT_EQ(this->cents(), "102");
 }
 
-TYPED_TEST(SagasTest, NeverBeginWithATransactionThatIsRolledBack) {
+TYPED_TEST(SagasTest, DoNotStartOnRollback) {
   const auto begin = [&](const char* input, bool fails) {
     this->client_.run("begin", [&](tx& in) {
       TypeParam::ask(this->prices_->enlist(in), "update price set cents = cents + 10 where item = 'tea'");
@@ -90,7 +91,7 @@ TYPED_TEST(SagasTest, NeverBeginWithATransactionThatIsRolledBack) {
   EXPECT_EQ(this->cents(), "12");
 }
 
-TYPED_TEST(SagasTest, UndoWhatWasDoneIfAStepRefuses) {
+TYPED_TEST(SagasTest, CompensateIfStepRefuses) {
   const std::string id = this->client_.run("begin alone", [&](tx& in) {
     return in.then(R"({"name": "sale", "steps": [
       {"name": "a", "call": "prices/raise", "input": 1},
@@ -102,16 +103,16 @@ TYPED_TEST(SagasTest, UndoWhatWasDoneIfAStepRefuses) {
   EXPECT_EQ(this->cents(), "0");
 }
 
-TYPED_TEST(SagasTest, TryStepsAgainThatFail) {
+TYPED_TEST(SagasTest, RetryFailedSteps) {
   this->client_.run("begin", [&](tx& in) {
     in.then(R"({"name": "sale", "steps": [
-      {"name": "a", "call": "prices/raise", "input": "fail twice", "retry": {"first_pause": "1ms"}}]})");
+      {"name": "a", "call": "prices/raise", "input": "fail twice", "retry": {"initial_backoff": "1ms"}}]})");
   });
   EXPECT_TRUE(eventually([&] { return this->done() == "do \"fail twice\"; "; })) << this->done();
   EXPECT_EQ(this->failures_, 3);
 }
 
-TYPED_TEST(SagasTest, MayBeAFunctionThatDecidesAsItGoes) {
+TYPED_TEST(SagasTest, SupportDynamicSteps) {
   const std::string id = this->client_.saga("inflation", [&](saga& in) {
     std::string last = "1";
     while (last.size() < 30) last = in.step("raise", {.call = "prices/raise"}, last);
@@ -121,14 +122,14 @@ TYPED_TEST(SagasTest, MayBeAFunctionThatDecidesAsItGoes) {
   EXPECT_EQ(this->client_.wait_for_saga(id, std::chrono::seconds(1)), saga_end::done);
 }
 
-TYPED_TEST(SagasTest, UndoWhatAFunctionDidThatThrows) {
+TYPED_TEST(SagasTest, CompensateIfFunctionThrows) {
   std::string id;
   const auto run = [&] {
     (void)this->client_.saga("sale", [&](saga& in) {
       id = in.id();
       (void)in.step("a", {.call = "prices/raise"}, "1");
       (void)in.step("b", {.call = "prices/raise"}, "2");
-      throw std::domain_error("too dear");
+      throw std::domain_error("too expensive");
     });
   };
   EXPECT_THROW(run(), std::domain_error);
@@ -137,16 +138,16 @@ TYPED_TEST(SagasTest, UndoWhatAFunctionDidThatThrows) {
   EXPECT_EQ(this->cents(), "0");
 }
 
-TYPED_TEST(SagasTest, TellAFunctionWhyTheyHaveTurnedBack) {
+TYPED_TEST(SagasTest, ReportAbortReasonToFunction) {
   std::string id;
   try {
     (void)this->client_.saga("sale", [&](saga& in) {
       id = in.id();
       (void)in.step("a", {.call = "prices/raise"}, "1");
       (void)in.step("b", {.call = "prices/raise"}, "\"refuse\"");
-      ADD_FAILURE() << "it goes on after a refusal";
+      ADD_FAILURE() << "the function continued after a refusal";
     });
-    ADD_FAILURE() << "it is said to be done";
+    ADD_FAILURE() << "the saga was not aborted";
   } catch (const saga_undone& why) {
     EXPECT_EQ(why.code(), "VOW-5034");
     EXPECT_THAT(why.what(), ::testing::HasSubstr("step b refused: sold out"));
@@ -155,15 +156,15 @@ TYPED_TEST(SagasTest, TellAFunctionWhyTheyHaveTurnedBack) {
   EXPECT_EQ(this->cents(), "0");
 }
 
-// Its work is a transaction, whose commit is the step's end.
-TYPED_TEST(SagasTest, TakeATransactionForOneStep) {
+// The step runs a distributed transaction and completes when that commits.
+TYPED_TEST(SagasTest, SupportTransactionAsStep) {
   std::atomic<int> attempts = 0;
   const auto change = [&](int sign) {
     return [&, sign](tx& in, const branch_info& about, std::string& output) {
-      // The first attempt fails when all of its work is done.
+      // The first attempt fails after doing all of its work.
       TypeParam::ask(this->prices_->enlist(in),
                      "update price set cents = cents + " + std::to_string(sign * 10) + " where item = 'tea'");
-      if (sign > 0 && ++attempts == 1) throw std::runtime_error("the line was lost");
+      if (sign > 0 && ++attempts == 1) throw std::runtime_error("connection lost");
       const std::lock_guard lock(this->mutex_);
       this->done_ += (sign > 0 ? "do " : "undo ") + about.input + output + "; ";
       if (sign > 0) output = "{\"of\": " + about.input + "}";
@@ -173,7 +174,7 @@ TYPED_TEST(SagasTest, TakeATransactionForOneStep) {
   const auto end_of = [&](const char* last) {
     const std::string id = this->client_.run("begin alone", [&](tx& in) {
       return in.then(R"({"name": "sale", "input": )" + std::string(last) + R"(, "steps": [
-        {"name": "a", "call": "prices/buy", "input": 1, "retry": {"first_pause": "1ms"}},
+        {"name": "a", "call": "prices/buy", "input": 1, "retry": {"initial_backoff": "1ms"}},
         {"name": "b", "call": "prices/raise", "input": "$.input"}]})");
     });
     return this->client_.wait_for_saga(id, std::chrono::seconds(20));
@@ -189,7 +190,7 @@ TYPED_TEST(SagasTest, TakeATransactionForOneStep) {
 
 class SagasInSqlite : public SagasTest<InSqlite> {};
 
-TEST_F(SagasInSqlite, AreServedByThoseWhoHaveNoDatabase) {
+TEST_F(SagasInSqlite, SupportResourceWithoutDatabase) {
   resource mails{client_, "mails"};
   std::mutex mutex;
   std::string sent;
@@ -210,14 +211,14 @@ TEST_F(SagasInSqlite, AreServedByThoseWhoHaveNoDatabase) {
   EXPECT_EQ(sent, R"(send 1; take back 1"sent"; )");
   try {
     client_.run("work there", [&](tx& in) { (void)mails.branch_in(in); });
-    FAIL() << "it has no database";
+    FAIL() << "expected vow::misuse";
   } catch (const misuse& why) {
     EXPECT_THAT(why.what(), ::testing::HasSubstr("resource 'mails': it has no database"));
   }
 }
 
-TEST_F(SagasInSqlite, GoOnAfterTheCoordinatorWasStartedAgain) {
-  this->prices_.reset();  // nobody takes the steps until then
+TEST_F(SagasInSqlite, ResumeAfterCoordinatorRestart) {
+  this->prices_.reset();  // no step can run before the restart
   this->client_.run("begin", [&](tx& in) { in.then(three_steps); });
   (void)this->cell_.restart_ms();
   this->prices_ = this->in_.serve(this->client_);
@@ -226,8 +227,9 @@ TEST_F(SagasInSqlite, GoOnAfterTheCoordinatorWasStartedAgain) {
   EXPECT_EQ(this->done(), "do 7; do [7]; ");
 }
 
-// Each leader numbers its attempts anew, so the later one knows nothing of the number under which the step is done.
-TEST_F(SagasInSqlite, GoOnWithAStepThatWasAtWorkWhenTheLeaderChanged) {
+// Each leader numbers attempts from the start, so the new leader does not recognize the number of the running
+// attempt.
+TEST_F(SagasInSqlite, ResumeStepRunningDuringLeaderChange) {
   std::atomic<int> attempts = 0;
   std::atomic<bool> may_end = false;
   this->prices_->saga_step("slow", [&](auto&&, const branch_info&, std::string&) {
@@ -236,7 +238,7 @@ TEST_F(SagasInSqlite, GoOnWithAStepThatWasAtWorkWhenTheLeaderChanged) {
   });
   const std::string id = this->client_.run("begin", [&](tx& in) {
     return in.then(R"({"name": "sale", "steps": [
-      {"name": "a", "call": "prices/slow", "pivot": true, "retry": {"first_pause": "1ms"}}]})");
+      {"name": "a", "call": "prices/slow", "pivot": true, "retry": {"initial_backoff": "1ms"}}]})");
   });
   EXPECT_TRUE(eventually([&] { return attempts == 2; }));
   (void)this->cell_.restart_ms();
@@ -246,8 +248,8 @@ TEST_F(SagasInSqlite, GoOnWithAStepThatWasAtWorkWhenTheLeaderChanged) {
   EXPECT_EQ(attempts, 2);
 }
 
-TEST_F(SagasInSqlite, DoNotKeepAResourceThatIsDestroyed) {
-  std::atomic<int> steps = 0;  // each takes some time
+TEST_F(SagasInSqlite, DoNotDelayResourceDestruction) {
+  std::atomic<int> steps = 0;  // completed steps
   this->prices_->saga_step("wait", [&](auto&&, const branch_info&, std::string&) {
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
     ++steps;
@@ -261,27 +263,27 @@ TEST_F(SagasInSqlite, DoNotKeepAResourceThatIsDestroyed) {
     this->client_.run("begin", [&](tx& in) { in.then(R"({"name": "sale", "steps": [)" + many + "]}"); });
   const int before = steps;
   this->prices_.reset();
-  EXPECT_LT(steps - before, 100) << "of a thousand that wait";
+  EXPECT_LT(steps - before, 100) << "the destructor must not drain the 1,000 queued steps";
 }
 
-TEST_F(SagasInSqlite, MayPassOnMuchData) {
+TEST_F(SagasInSqlite, PassLargePayloads) {
   const std::string much = '"' + std::string(60'000, 'x') + '"';
   this->client_.run("begin", [&](tx& in) {
     in.then(R"({"name": "sale", "steps": [
       {"name": "a", "call": "prices/raise", "input": "$.input"},
-      {"name": "b", "call": "prices/tell", "input": ["$.input", "$.steps.a.of", "$.input"], "pivot": true}]})",
+      {"name": "b", "call": "prices/notify", "input": ["$.input", "$.steps.a.of", "$.input"], "pivot": true}]})",
             much);
   });
   EXPECT_TRUE(eventually([&] { return this->told().size() > 3 * much.size(); }));
 }
 
-TEST_F(SagasInSqlite, AreRefusedWithTheirTransactionIfTheyAreWrong) {
+TEST_F(SagasInSqlite, InvalidDefinitionRollsBackTransaction) {
   try {
     this->client_.run("begin", [&](tx& in) {
       InSqlite::ask(this->prices_->enlist(in), "update price set cents = 100 where item = 'tea'");
       in.then(R"({"name": "sale", "steps": [{"name": "a"}]})");
     });
-    FAIL() << "it was committed";
+    FAIL() << "the transaction committed";
   } catch (const rolled_back& why) {
     EXPECT_THAT(why.what(), ::testing::HasSubstr("step \"a\" has no \"call\""));
     EXPECT_FALSE(why.retryable());

@@ -13,7 +13,7 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::Pair;
 
-TEST(StepIdentity, CompensationRunsUnderTheIdOfItsStepAndIsNotTakenForARetry) {
+TEST(StepIdentity, CompensationSharesStepIdButIsNotDeduplicated) {
   std::mutex mutex;
   std::vector<std::pair<std::string, std::string>> calls;
   const auto record = [&](const char* function) {
@@ -31,7 +31,7 @@ TEST(StepIdentity, CompensationRunsUnderTheIdOfItsStepAndIsNotTakenForARetry) {
 
   const std::string saga = service.run("trip", [](tx& in) {
     return in.then(R"({"name": "trip", "steps": [
-      {"name": "first", "call": "hotels/book", "input": 1, "retry": {"first_pause": "1ms"}},
+      {"name": "first", "call": "hotels/book", "input": 1, "retry": {"initial_backoff": "1ms"}},
       {"name": "second", "call": "hotels/book", "input": 2}]})");
   });
   ASSERT_EQ(service.wait_for_saga(saga, std::chrono::seconds(20)), saga_end::undone);

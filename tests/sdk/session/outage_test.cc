@@ -1,4 +1,4 @@
-// Many threads of one process, and a coordinator that is away for half a minute.
+// Tests a heavily threaded client, including a 30-second coordinator outage.
 #include <atomic>
 #include <fstream>
 #include <mutex>
@@ -26,7 +26,7 @@ class OutageTest : public World {
       orders_.in(in).add("thing", 1);
     });
   }
-  // Open connections of this machine to the cell's port for clients.
+  // Returns the number of established connections to the cluster's client port.
   int connections() {
     const std::string address = cell_.addresses()[0];
     const int port = std::stoi(address.substr(address.rfind(':') + 1));
@@ -56,7 +56,7 @@ class OutageTest : public World {
   ShelfResource orders_{client_, "orders-db", order_shelf_};
 };
 
-TEST_F(OutageTest, AHundredThreadsUseAHandfulOfConnections) {
+TEST_F(OutageTest, ThreadsShareFewConnections) {
   move();
   std::atomic<int> most{0};
   {
@@ -76,7 +76,7 @@ TEST_F(OutageTest, AHundredThreadsUseAHandfulOfConnections) {
   expect_moved(2'001);
 }
 
-TEST_F(OutageTest, AnOutageBlocksAndThenResumesThoseWhoHaveTimeAndTellsTheOthersTheTruth) {
+TEST_F(OutageTest, CallsResumeOrReportTruthfullyAfterOutage) {
   constexpr auto outage = 30s;
   std::atomic<bool> over{false};
   std::atomic<int> patient_moves{0};
@@ -88,7 +88,7 @@ TEST_F(OutageTest, AnOutageBlocksAndThenResumesThoseWhoHaveTimeAndTellsTheOthers
 
   std::vector<std::jthread> threads;
   for (int i = 0; i < 10; ++i) {
-    threads.emplace_back([&] {  // each comes through the outage within one call of run()
+    threads.emplace_back([&] {  // outlasts the outage within one call of run()
       while (!over) {
         try {
           move({.timeout = 90s, .retry = retry::exponential(50)});
@@ -115,7 +115,7 @@ TEST_F(OutageTest, AnOutageBlocksAndThenResumesThoseWhoHaveTimeAndTellsTheOthers
           const std::lock_guard lock(mutex);
           codes.insert(why.code());
         }
-        EXPECT_LT(Clock::now() - began, 15s) << "it had 3 s, and 2 s to find out";
+        EXPECT_LT(Clock::now() - began, 15s) << "the timeouts add up to 5 s";
       }
     });
   }
@@ -132,14 +132,14 @@ TEST_F(OutageTest, AnOutageBlocksAndThenResumesThoseWhoHaveTimeAndTellsTheOthers
   threads.clear();
 
   EXPECT_EQ(patient_errors, 0);
-  EXPECT_TRUE(codes.contains("VOW-5001")) << "nobody was told that no coordinator answers";
+  EXPECT_TRUE(codes.contains("VOW-5001")) << "no call reported the outage";
   int came_true = 0;
   for (const std::string& xid : in_doubt) {
     const outcome known = client_.wait(xid, 30s);
     EXPECT_NE(known, outcome::unknown) << xid;
     came_true += known == outcome::committed ? 1 : 0;
   }
-  std::printf("%d committed, %zu were in doubt, of which %d are committed\n", committed.load(),
+  std::printf("%d committed, %zu were in doubt, of which %d committed\n", committed.load(),
               in_doubt.size(), came_true);
   expect_moved(committed + came_true);
 }

@@ -14,8 +14,8 @@ const Minter::Session session{.cell = 7,
                               .number = txn::session_number(Term(5), 3),
                               .timeout_s_max = 60};
 
-// What a coordinator says may be wrong; a process that believes it must not end by it.
-TEST(Minter, TakesNothingOfWhichNoXidCanBeMade) {
+// Invalid session parameters from a coordinator must not crash the process.
+TEST(Minter, RejectsOutOfRangeSession) {
   EXPECT_TRUE(Minter::is_possible(session, now_ms));
   EXPECT_FALSE(Minter::is_possible(session, 38'300'000'000'000)) << "the year 3183";
   const auto possible = [](auto change) {
@@ -25,13 +25,13 @@ TEST(Minter, TakesNothingOfWhichNoXidCanBeMade) {
   };
   EXPECT_FALSE(possible([](auto& s) { s.incarnation = 1u << 24; }));
   EXPECT_FALSE(possible([](auto& s) { s.term = Term(1u << 28); }));
-  EXPECT_FALSE(possible([](auto& s) { s.term = Term(6); })) << "the session is of another term";
+  EXPECT_FALSE(possible([](auto& s) { s.term = Term(6); })) << "the session belongs to another term";
   EXPECT_FALSE(possible([](auto& s) { s.number = txn::session_number(Term(5), 0); }));
   EXPECT_FALSE(possible([](auto& s) { s.timeout_s_max = 0; }));
   EXPECT_FALSE(possible([](auto& s) { s.timeout_s_max = 1u << 18; }));
 }
 
-TEST(Minter, FollowsNoClockBeyondWhatXidsHaveRoomFor) {
+TEST(Minter, IgnoresOutOfRangeClock) {
   const Minter::Instant now{};
   Minter minter(session, now_ms, now);
   minter.clock(now_ms + 500, now);

@@ -13,7 +13,7 @@
 namespace vow::sdk {
 namespace {
 
-TEST(SideBySide, RunsEachOnce) {
+TEST(Parallel, RunsEachTaskOnce) {
   Tasks threads(4);
   for (std::size_t count = 0; count < 10; ++count) {
     std::vector<std::atomic<int>> times(count);
@@ -24,7 +24,7 @@ TEST(SideBySide, RunsEachOnce) {
   }
 }
 
-TEST(SideBySide, RunsThemAtTheSameTime) {
+TEST(Parallel, RunsTasksConcurrently) {
   Tasks threads(4);
   std::latch all_are_here(3);
   std::atomic<int> met{0};
@@ -38,14 +38,14 @@ TEST(SideBySide, RunsThemAtTheSameTime) {
   EXPECT_EQ(met, 3);
 }
 
-TEST(SideBySide, RunsAloneWhereTheCallerIs) {
+TEST(Parallel, RunsSingleTaskOnCallingThread) {
   Tasks threads(4);
   std::thread::id there;
   side_by_side(threads, {[&] { there = std::this_thread::get_id(); }});
   EXPECT_EQ(there, std::this_thread::get_id());
 }
 
-TEST(SideBySide, NeedsNoThreadThatIsFree) {
+TEST(Parallel, CompletesWhenPoolIsBusy) {
   Tasks threads(1);
   std::promise<void> go;
   threads.post([may_go = go.get_future().share()] { may_go.wait(); });
@@ -56,7 +56,7 @@ TEST(SideBySide, NeedsNoThreadThatIsFree) {
   go.set_value();
 }
 
-TEST(SideBySide, ThrowsOnceAllAreOver) {
+TEST(Parallel, RethrowsAfterAllTasksFinish) {
   Tasks threads(4);
   std::atomic<int> over{0};
   const auto fail = [&](const char* words) {
@@ -71,7 +71,7 @@ TEST(SideBySide, ThrowsOnceAllAreOver) {
   };
   try {
     side_by_side(threads, {late, fail("first"), fail("second")});
-    ADD_FAILURE() << "it was to throw";
+    ADD_FAILURE() << "expected an exception";
   } catch (const std::runtime_error& why) {
     EXPECT_STREQ(why.what(), "first");
   }

@@ -1,5 +1,5 @@
-// What actions promise, in whatever database their records are kept. Each program that includes this says for
-// which: INSTANTIATE_TEST_SUITE_P(OnX, ActionsContract, Values(&make_x)); likewise HookContract and
+// Contract tests for actions, shared by all databases. A test program selects its database with
+// INSTANTIATE_TEST_SUITE_P(OnX, ActionsContract, Values(&make_x)), and likewise for HookContract and
 // StepsContract.
 #pragma once
 

@@ -1,4 +1,4 @@
-// What actions promise whose effects are outside of the database.
+// Contract tests for hooks, whose effects are outside the database.
 #pragma once
 
 #include "tests/sdk/tcc/ledger.h"
@@ -20,7 +20,7 @@ class HookContract : public ActionsContract {
   std::string said_;
 };
 
-TEST_P(HookContract, PreparesWhenItsTransactionIsCommittedAndNotBefore) {
+TEST_P(HookContract, DefersPrepareHookUntilCommit) {
   (void)actions_.add(hook());
   const auto made = attempt(branch(), "x");
   EXPECT_EQ(said_, "");
@@ -33,7 +33,7 @@ TEST_P(HookContract, PreparesWhenItsTransactionIsCommittedAndNotBefore) {
   EXPECT_EQ(ledger_->state_of(branch()), "committed");
 }
 
-TEST_P(HookContract, HasNothingToUndoBeforeItPrepares) {
+TEST_P(HookContract, SkipsRollbackHookBeforePrepare) {
   (void)actions_.add(hook());
   attempt(branch())->rollback();
   EXPECT_EQ(said_, "");
@@ -42,12 +42,12 @@ TEST_P(HookContract, HasNothingToUndoBeforeItPrepares) {
   EXPECT_EQ(code_of([&] { return attempt(branch())->prepare(); }), "VOW-5013");
 }
 
-// Fault 18: nobody can tell what an effect outside of the database came to.
-TEST_P(HookContract, IsRolledBackThoughItsPrepareThrew) {
+// Fault 18: after a failed prepare, the state of the external effect is unknown.
+TEST_P(HookContract, RollsBackIfPrepareThrows) {
   known_action breaking = hook();
   breaking.attempt = [&](void*, const branch_info&, std::string&) {
     said_ += "half ";
-    throw std::runtime_error("the line is dead");
+    throw std::runtime_error("connection lost");
   };
   (void)actions_.add(std::move(breaking));
   const auto made = attempt(branch());
@@ -58,10 +58,10 @@ TEST_P(HookContract, IsRolledBackThoughItsPrepareThrew) {
   EXPECT_EQ(ledger_->state_of(branch()), "cancelled");
 }
 
-TEST_P(HookContract, IsRolledBackOnceMoreIfThatOvertookItsPrepare) {
+TEST_P(HookContract, RepeatsRollbackThatOvertookPrepare) {
   known_action slow = hook();
   slow.attempt = [&](void*, const branch_info&, std::string&) {
-    actions_.rollback(branch());  // as another process does, for which the deadline is past
+    actions_.rollback(branch());  // as another process would after the deadline
     said_ += "prepared ";
   };
   (void)actions_.add(std::move(slow));
@@ -72,7 +72,7 @@ TEST_P(HookContract, IsRolledBackOnceMoreIfThatOvertookItsPrepare) {
   EXPECT_EQ(ledger_->state_of(branch()), "cancelled");
 }
 
-TEST_P(HookContract, PreparesOnceThoughItsRequestIsRepeated) {
+TEST_P(HookContract, PreparesOnceDespiteRetry) {
   (void)actions_.add(hook());
   const auto first = attempt(branch(1));
   const auto second = attempt(branch(2));

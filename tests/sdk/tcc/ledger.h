@@ -1,4 +1,4 @@
-// A database that keeps records of actions, and what the contracts about actions begin with.
+// The database interface and the fixture shared by the action contract tests.
 #pragma once
 
 #include <atomic>
@@ -17,16 +17,16 @@
 
 namespace vow::sdk {
 
-// A database with one account in it, as several processes see it.
+// A database with one account, shared by several simulated processes.
 class Ledger {
  public:
   virtual ~Ledger() = default;
-  // Of one process more. Rows of ended branches may be cleaned after `retention`.
+  // Opens the branch table as another process would. Rows of finished branches expire after `retention`.
   virtual std::shared_ptr<record::book> open(std::chrono::milliseconds retention) = 0;
-  // In the local transaction that `handle` stands for.
+  // Adds `amount` to the balance in the local transaction `handle`.
   virtual void add(void* handle, int amount) = 0;
   virtual int balance() = 0;
-  // "prepared"; empty: no row.
+  // Returns the state of the branch's row, such as "prepared", or an empty string if there is no row.
   virtual std::string state_of(const preparation& which) = 0;
 };
 
@@ -53,7 +53,8 @@ class ActionsContract : public ::testing::TestWithParam<std::unique_ptr<Ledger> 
     begun_at_ = std::chrono::system_clock::now().time_since_epoch();
   }
 
-  // Takes so much from the account; gives it back if it is cancelled, counts if it is confirmed.
+  // Returns a TCC action whose try debits `amount` and whose cancel refunds it. Confirms and cancels are
+  // counted.
   known_action taking(int amount) {
     const auto take = [this, amount](void* handle, const branch_info&, std::string&) {
       ledger_->add(handle, -amount);

@@ -1,4 +1,4 @@
-// The contract itself, with the least that can keep it.
+// Runs the action contracts against a minimal in-memory store.
 #include <algorithm>
 #include <map>
 #include <mutex>
@@ -38,7 +38,7 @@ class Memory final : public Ledger {
     return at == contents_.rows.end() ? std::string() : std::string(name(at->second.row.state));
   }
 
-  std::recursive_mutex mutex_;  // guards what follows
+  std::recursive_mutex mutex_;  // guards the members below
   Contents contents_;
 };
 

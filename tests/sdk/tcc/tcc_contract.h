@@ -1,11 +1,11 @@
-// What actions promise whose attempt, confirm and cancel run in local transactions.
+// Contract tests for TCC actions, whose try, confirm and cancel run in local transactions.
 #pragma once
 
 #include "tests/sdk/tcc/ledger.h"
 
 namespace vow::sdk {
 
-TEST_P(ActionsContract, AttemptsWithItsRecordInOneTransaction) {
+TEST_P(ActionsContract, CommitsTryAtomicallyWithRecord) {
   (void)actions_.add(taking(10));
   const preparation one = branch();
   const auto made = attempt(one);
@@ -14,7 +14,7 @@ TEST_P(ActionsContract, AttemptsWithItsRecordInOneTransaction) {
   EXPECT_EQ(made->prepare(), ballot::prepared);
 }
 
-TEST_P(ActionsContract, LeavesNothingOfAnAttemptThatThrows) {
+TEST_P(ActionsContract, FailedTryLeavesNoTrace) {
   known_action breaking = taking(10);
   breaking.attempt = [this](void* handle, const branch_info&, std::string&) {
     ledger_->add(handle, -10);
@@ -26,7 +26,7 @@ TEST_P(ActionsContract, LeavesNothingOfAnAttemptThatThrows) {
   EXPECT_EQ(ledger_->state_of(branch()), "");
 }
 
-TEST_P(ActionsContract, ConfirmsOnceHoweverOftenItIsCommitted) {
+TEST_P(ActionsContract, ConfirmIsIdempotent) {
   (void)actions_.add(taking(10));
   const preparation one = branch();
   const auto made = attempt(one);
@@ -39,7 +39,7 @@ TEST_P(ActionsContract, ConfirmsOnceHoweverOftenItIsCommitted) {
   EXPECT_EQ(code_of([&] { actions_.rollback(one); }), "VOW-5017");
 }
 
-TEST_P(ActionsContract, CancelsOnceHoweverOftenItIsRolledBack) {
+TEST_P(ActionsContract, CancelIsIdempotent) {
   (void)actions_.add(taking(10));
   const preparation one = branch();
   const auto made = attempt(one);
@@ -53,7 +53,7 @@ TEST_P(ActionsContract, CancelsOnceHoweverOftenItIsRolledBack) {
 }
 
 // Fault 13.
-TEST_P(ActionsContract, RemembersACancelThatCameBeforeItsAttempt) {
+TEST_P(ActionsContract, RejectsTryAfterEarlyCancel) {
   (void)actions_.add(taking(10));
   const preparation one = branch();
   actions_.rollback(one);
@@ -64,19 +64,19 @@ TEST_P(ActionsContract, RemembersACancelThatCameBeforeItsAttempt) {
 }
 
 // Fault 14.
-TEST_P(ActionsContract, RefusesAnAttemptThatIsRepeatedAfterItsCancel) {
+TEST_P(ActionsContract, RejectsRetriedTryAfterCancel) {
   (void)actions_.add(taking(10));
   attempt(branch(1))->rollback();
   EXPECT_EQ(code_of([&] { return attempt(branch(2)); }), "VOW-5013");
   EXPECT_EQ(ledger_->balance(), 0);
 }
 
-TEST_P(ActionsContract, TellsARepetitionWhatTheFirstOneLeft) {
+TEST_P(ActionsContract, RetriedTryReportsExistingBranch) {
   (void)actions_.add(taking(10));
   const auto first = attempt(branch(1));
   try {
     (void)attempt(branch(2));
-    FAIL() << "it was attempted twice";
+    FAIL() << "the try ran twice";
   } catch (const already_prepared& why) {
     EXPECT_EQ(why.which(), branch(1));
     EXPECT_EQ(why.code(), "VOW-5012");
@@ -86,7 +86,7 @@ TEST_P(ActionsContract, TellsARepetitionWhatTheFirstOneLeft) {
   EXPECT_EQ(ledger_->balance(), -10);
 }
 
-TEST_P(ActionsContract, EndsNoOtherPreparingOfTheSameBranch) {
+TEST_P(ActionsContract, IgnoresOtherPreparationOfSameBranch) {
   (void)actions_.add(taking(10));
   const auto made = attempt(branch(1));
   actions_.rollback(branch(2));
@@ -95,13 +95,13 @@ TEST_P(ActionsContract, EndsNoOtherPreparingOfTheSameBranch) {
   EXPECT_EQ(ledger_->balance(), -10);
 }
 
-TEST_P(ActionsContract, DoesNotCallCommittedWhatItNeverSaw) {
+TEST_P(ActionsContract, RejectsCommitOfUnknownBranch) {
   (void)actions_.add(taking(10));
   EXPECT_EQ(code_of([&] { actions_.commit(branch()); }), "VOW-5016");
   EXPECT_EQ(ledger_->state_of(branch()), "");
 }
 
-TEST_P(ActionsContract, AttemptsNothingAfterTheDeadline) {
+TEST_P(ActionsContract, RejectsTryAfterDeadline) {
   (void)actions_.add(taking(10));
   const preparation late = branch(1, milliseconds(-1'000));
   EXPECT_EQ(code_of([&] { return attempt(late); }), "VOW-5015");
@@ -110,7 +110,7 @@ TEST_P(ActionsContract, AttemptsNothingAfterTheDeadline) {
   EXPECT_EQ(ledger_->balance(), 0);
 }
 
-TEST_P(ActionsContract, EndsAfterTheDeadlineWhatWasAttemptedBefore) {
+TEST_P(ActionsContract, CancelsAfterDeadline) {
   (void)actions_.add(taking(10));
   const preparation one = branch(1, milliseconds(4'000));
   const auto made = attempt(one);
@@ -121,7 +121,7 @@ TEST_P(ActionsContract, EndsAfterTheDeadlineWhatWasAttemptedBefore) {
   EXPECT_EQ(ledger_->balance(), 0);
 }
 
-TEST_P(ActionsContract, ComesAgainAfterAnEndThatThrew) {
+TEST_P(ActionsContract, RetriesFailedConfirm) {
   bool fails = true;
   known_action fragile = taking(10);
   fragile.confirm = [&](void* handle, const branch_info&, std::string&) {
@@ -140,7 +140,7 @@ TEST_P(ActionsContract, ComesAgainAfterAnEndThatThrew) {
   EXPECT_EQ(confirmed_, 1);
 }
 
-TEST_P(ActionsContract, GivesTheEndWhatTheAttemptLeft) {
+TEST_P(ActionsContract, PassesPayloadFromTryToConfirm) {
   const std::string all_bytes = [] {
     std::string all;
     for (int c = 0; c < 256; ++c) all += static_cast<char>(c);
@@ -163,7 +163,7 @@ TEST_P(ActionsContract, GivesTheEndWhatTheAttemptLeft) {
 }
 
 // Fault 17.
-TEST_P(ActionsContract, CancelsOnceThoughManyAskAtOnce) {
+TEST_P(ActionsContract, ConcurrentCancelsRunOnce) {
   (void)actions_.add(taking(10));
   const auto made = attempt(branch());
   on_threads(8, [&](int) { actions_.rollback(branch()); });
@@ -171,11 +171,11 @@ TEST_P(ActionsContract, CancelsOnceThoughManyAskAtOnce) {
   EXPECT_EQ(ledger_->balance(), 0);
 }
 
-TEST_P(ActionsContract, ConfirmsOnceThoughManyAskAtOnce) {
+TEST_P(ActionsContract, ConcurrentConfirmsRunOnce) {
   known_action slow = taking(10);
   slow.confirm = [this](void*, const branch_info&, std::string&) {
     ++confirmed_;
-    // Whoever else is let in comes meanwhile.
+    // Give other threads time to enter, in case mutual exclusion is broken.
     const auto until = std::chrono::steady_clock::now() + milliseconds(200);
     while (confirmed_ < 2 && std::chrono::steady_clock::now() < until) std::this_thread::yield();
   };
@@ -186,14 +186,14 @@ TEST_P(ActionsContract, ConfirmsOnceThoughManyAskAtOnce) {
   EXPECT_EQ(ledger_->state_of(branch()), "committed");
 }
 
-TEST_P(ActionsContract, MarksOnceThoughManyCancelBeforeTheAttempt) {
+TEST_P(ActionsContract, ConcurrentEarlyCancelsLeaveOneTombstone) {
   (void)actions_.add(taking(10));
   on_threads(8, [&](int) { actions_.rollback(branch()); });
   EXPECT_EQ(ledger_->state_of(branch()), "cancelled");
   EXPECT_EQ(code_of([&] { return attempt(branch()); }), "VOW-5013");
 }
 
-TEST_P(ActionsContract, AttemptsOnceThoughManyTryAtOnce) {
+TEST_P(ActionsContract, ConcurrentTriesRunOnce) {
   (void)actions_.add(taking(10));
   std::atomic<int> done = 0;
   on_threads(8, [&](int i) {
@@ -208,8 +208,8 @@ TEST_P(ActionsContract, AttemptsOnceThoughManyTryAtOnce) {
   EXPECT_EQ(ledger_->balance(), -10);
 }
 
-// Faults 5 and 6, in the database.
-TEST_P(ActionsContract, EitherAttemptsOrCancelsWhenBothComeAtOnce) {
+// Faults 5 and 6, at the database level.
+TEST_P(ActionsContract, SerializesConcurrentTryAndCancel) {
   (void)actions_.add(taking(10));
   for (std::uint64_t round = 1; round <= 20; ++round) {
     ++sequence_;
@@ -217,14 +217,14 @@ TEST_P(ActionsContract, EitherAttemptsOrCancelsWhenBothComeAtOnce) {
       if (i == 0) return actions_.rollback(branch());
       (void)code_of([&] { return attempt(branch()); });
     });
-    // The one that came later has met the other's row, so nothing is left after one more rollback.
+    // The later of the two saw the other's row, so one more rollback leaves no effect.
     actions_.rollback(branch());
     EXPECT_EQ(ledger_->state_of(branch()), "cancelled");
   }
   EXPECT_EQ(ledger_->balance(), 0);
 }
 
-// A book that does not learn what became of a COMMIT.
+// A store whose first COMMIT has an unknown outcome.
 class BookInDoubt final : public record::book {
  public:
   BookInDoubt(record::book& of, bool commits) : of_(of), commits_(commits) {}
@@ -234,7 +234,7 @@ class BookInDoubt final : public record::book {
     try {
       of_.transact(as, [&](void* handle, record::rows& table) {
         work(handle, table);
-        if (!commits_) throw std::logic_error("as if the server had rolled it back");
+        if (!commits_) throw std::logic_error("simulated server-side rollback");
       });
     } catch (const std::logic_error&) {
     }
@@ -254,7 +254,7 @@ class BookInDoubt final : public record::book {
   bool was_in_doubt_ = false;
 };
 
-TEST_P(ActionsContract, UndoesAnAttemptOfWhichNobodyKnowsWhetherItIsDone) {
+TEST_P(ActionsContract, CancelsInDoubtTry) {
   for (const bool commits : {false, true}) {
     ++sequence_;
     BookInDoubt doubtful(*book_, commits);
@@ -262,7 +262,7 @@ TEST_P(ActionsContract, UndoesAnAttemptOfWhichNobodyKnowsWhetherItIsDone) {
     (void)actions.add(taking(10));
     try {
       (void)attempt_in(actions, branch());
-      FAIL() << "nobody knows that it is done";
+      FAIL() << "an in-doubt try was reported as successful";
     } catch (const rolled_back& why) {
       EXPECT_EQ(why.code(), "VOW-5019");
       EXPECT_TRUE(why.retryable());
@@ -272,8 +272,8 @@ TEST_P(ActionsContract, UndoesAnAttemptOfWhichNobodyKnowsWhetherItIsDone) {
   }
 }
 
-// It is the function that is in doubt of something, not the database.
-TEST_P(ActionsContract, PassesOnWhatAnAttemptThrows) {
+// The unknown outcome comes from the application's function, not from the database.
+TEST_P(ActionsContract, PropagatesExceptionFromTry) {
   known_action doubtful = taking(10);
   doubtful.attempt = [](void*, const branch_info&, std::string&) { throw error(BookInDoubt::unknown); };
   (void)actions_.add(std::move(doubtful));
@@ -281,7 +281,7 @@ TEST_P(ActionsContract, PassesOnWhatAnAttemptThrows) {
   EXPECT_EQ(ledger_->state_of(branch()), "");
 }
 
-TEST_P(ActionsContract, IsEndedByAnotherProcessToo) {
+TEST_P(ActionsContract, AnotherProcessCanFinishBranch) {
   (void)actions_.add(taking(10));
   { const auto abandoned = attempt(branch()); }
   const auto other_book = ledger_->open(milliseconds(3'600'000));

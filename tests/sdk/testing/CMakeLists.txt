@@ -3,7 +3,7 @@ vow_test(sdk_testing
   DEPENDS sdk_testing
   LABELS asan tsan)
 
-# As a user's test would be; docs/testing.md shows it.
+# The example in docs/testing.md, built like an application's test.
 vow_test(sdk_testing_example
   SOURCES example_test.cc
   DEPENDS sdk_testing sdk_sqlite

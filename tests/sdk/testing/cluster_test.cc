@@ -1,4 +1,4 @@
-// What a cluster is: a coordinator in this process, which can be looked at, stopped and started.
+// Tests testing::cluster, an in-process coordinator that tests can inspect, stop and restart.
 #include <algorithm>
 #include <chrono>
 #include <future>
@@ -36,8 +36,8 @@ class ClusterTest : public ::testing::Test {
   cluster cluster_;
 };
 
-TEST_F(ClusterTest, IsThereAtOnce) {
-  auto fastest = Machine::duration::max();  // of some, since a machine may be busy
+TEST_F(ClusterTest, StartsQuickly) {
+  auto fastest = Machine::duration::max();  // best of several runs, in case the machine is busy
   for (int i = 0; i < 20 && fastest >= 200ms; ++i) {
     const auto begun = Machine::now();
     const cluster another;
@@ -46,7 +46,7 @@ TEST_F(ClusterTest, IsThereAtOnce) {
   EXPECT_LT(fastest, 200ms);
 }
 
-TEST_F(ClusterTest, CommitsAndSaysWhatItCommitted) {
+TEST_F(ClusterTest, ListsCommittedTransaction) {
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
   const std::string xid = take(client, stock);
@@ -64,7 +64,7 @@ TEST_F(ClusterTest, CommitsAndSaysWhatItCommitted) {
   EXPECT_EQ(all[0].branches[0].standing, "finished");
 }
 
-TEST_F(ClusterTest, KnowsNothingOfAnother) {
+TEST_F(ClusterTest, ClustersAreIndependent) {
   cluster another;
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
@@ -76,7 +76,7 @@ TEST_F(ClusterTest, KnowsNothingOfAnother) {
   EXPECT_EQ(shelf_.stock("thing"), -2);
 }
 
-TEST_F(ClusterTest, ForgetsNoDecisionWhenItIsRestarted) {
+TEST_F(ClusterTest, KeepsDecisionsAcrossRestart) {
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
   const std::string before = take(client, stock);
@@ -86,7 +86,7 @@ TEST_F(ClusterTest, ForgetsNoDecisionWhenItIsRestarted) {
   EXPECT_EQ(cluster_.outcome(after), outcome::committed);
 }
 
-TEST_F(ClusterTest, RollsBackWhatWasUndecidedWhenItIsRestarted) {
+TEST_F(ClusterTest, RollsBackUndecidedTransactionOnRestart) {
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
   std::string first;
@@ -101,7 +101,7 @@ TEST_F(ClusterTest, RollsBackWhatWasUndecidedWhenItIsRestarted) {
   EXPECT_EQ(shelf_.stock("thing"), 0);
 }
 
-TEST_F(ClusterTest, AnswersNothingWhileItIsStopped) {
+TEST_F(ClusterTest, IsUnavailableWhileStopped) {
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
   cluster_.stop();
@@ -117,7 +117,7 @@ TEST_F(ClusterTest, AnswersNothingWhileItIsStopped) {
   EXPECT_EQ(shelf_.prepared(), 0u);
 }
 
-TEST_F(ClusterTest, SaysWhatIsLeftWhenItDoesNotSettle) {
+TEST_F(ClusterTest, SettleTimeoutListsPendingWork) {
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
   shelf_.fails([](Shelf::Step step, const std::string&) {
@@ -127,12 +127,12 @@ TEST_F(ClusterTest, SaysWhatIsLeftWhenItDoesNotSettle) {
   const auto why_not = [&]() -> std::string {
     try {
       cluster_.settle(100ms);
-      return "it is at rest with a branch that is prepared";
+      return "settled despite a prepared branch";
     } catch (const unsettled& why) {
       return why.what();
     }
   };
-  // The first attempt to commit may still be on its way.
+  // The first commit attempt may still be in flight.
   std::string why;
   EXPECT_TRUE(eventually([&] {
     why = why_not();
@@ -144,7 +144,7 @@ TEST_F(ClusterTest, SaysWhatIsLeftWhenItDoesNotSettle) {
   EXPECT_EQ(shelf_.prepared(), 0u);
 }
 
-TEST_F(ClusterTest, SettlesWithoutLettingTimePassIfNothingWaitsForIt) {
+TEST_F(ClusterTest, SettleDoesNotAdvanceTimeWhenIdle) {
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
   client.run("take", {.timeout = 2s}, [&](tx& in) {
@@ -154,7 +154,7 @@ TEST_F(ClusterTest, SettlesWithoutLettingTimePassIfNothingWaitsForIt) {
   EXPECT_EQ(shelf_.stock("thing"), -1);
 }
 
-TEST_F(ClusterTest, MayEndBeforeItsClients) {
+TEST_F(ClusterTest, MayBeDestroyedBeforeClients) {
   auto cluster = std::make_unique<testing::cluster>();
   client client(cluster->options());
   ShelfResource stock(client, "stock-db", shelf_);
@@ -165,7 +165,7 @@ TEST_F(ClusterTest, MayEndBeforeItsClients) {
   EXPECT_FALSE(result.ok());
 }
 
-TEST_F(ClusterTest, RefusesWhatIsNoName) { EXPECT_THROW((void)cluster_.outcome("7"), std::invalid_argument); }
+TEST_F(ClusterTest, RejectsInvalidXid) { EXPECT_THROW((void)cluster_.outcome("7"), std::invalid_argument); }
 
 }  // namespace
 }  // namespace vow::testing

@@ -1,4 +1,4 @@
-// What dies in a crash, what it leaves, and who ends that. Each step of both phases: example_test.cc.
+// Tests simulated crashes and the recovery from them. example_test.cc covers each step of both phases.
 #include <atomic>
 #include <chrono>
 #include <exception>
@@ -23,9 +23,9 @@ using sdk::Shelf;
 using sdk::ShelfBranch;
 using sdk::ShelfResource;
 
-static_assert(!std::is_base_of_v<std::exception, crashed>, "handlers would run in a process that is killed");
+static_assert(!std::is_base_of_v<std::exception, crashed>, "application handlers must not catch a crash");
 
-// A process with two databases, which outlive it.
+// A process with two databases that outlive it.
 struct Service {
   Service(const client_options& options, Shelf& stock_shelf, Shelf& order_shelf)
       : client(options), stock(client, "stock-db", stock_shelf), orders(client, "orders-db", order_shelf) {}
@@ -49,7 +49,7 @@ class CrashTest : public ::testing::Test {
   std::unique_ptr<Service> service(const std::string& process = "shop") {
     return std::make_unique<Service>(cluster_.options(process), stock_shelf_, order_shelf_);
   }
-  // All is at rest, and so much was moved.
+  // Settles the cluster and expects `count` items to have moved.
   void expect_moved(int things) {
     cluster_.settle();
     EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 0u);
@@ -63,7 +63,7 @@ class CrashTest : public ::testing::Test {
   cluster cluster_;
 };
 
-TEST_F(CrashTest, OfABranchThatIsAloneLeavesItDoneOrNot) {
+TEST_F(CrashTest, OnePhaseCommitIsAtomic) {
   stock_shelf_.commits_alone = true;
   const auto take_one = [&] {
     const auto shop = service();
@@ -79,32 +79,32 @@ TEST_F(CrashTest, OfABranchThatIsAloneLeavesItDoneOrNot) {
   EXPECT_EQ(cluster_.faults_left(), 0u);
 }
 
-TEST_F(CrashTest, SaysWhoDiedAndWhere) {
+TEST_F(CrashTest, ReportsProcessAndStep) {
   cluster_.crash_after(step::prepare);
   auto shop = service();
   try {
     shop->move();
-    FAIL() << "it lives";
+    FAIL() << "expected a crash";
   } catch (const crashed& dead) {
     EXPECT_EQ(dead.process, "shop");
     EXPECT_EQ(dead.at, step::prepare);
   }
-  EXPECT_EQ(shop->attempts, 1) << "a dead process tries nothing again";
+  EXPECT_EQ(shop->attempts, 1) << "a crashed process must not retry";
 }
 
-TEST_F(CrashTest, LeavesWhatIsPreparedToTheNextProcess) {
+TEST_F(CrashTest, NextProcessRecoversPreparedBranches) {
   cluster_.crash_after(step::prepare, {.nth = 2});
   auto shop = service();
   EXPECT_THROW(shop->move(), crashed);
   EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 2u);
-  EXPECT_EQ(ShelfBranch::alive, 0) << "its connections are closed";
+  EXPECT_EQ(ShelfBranch::alive, 0) << "connections must be closed";
   shop.reset();
-  EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 2u) << "a dead process undoes nothing";
+  EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 2u) << "a crashed process must not roll back";
   shop = service();
   expect_moved(0);
 }
 
-TEST_F(CrashTest, LosesWhatIsNotPrepared) {
+TEST_F(CrashTest, LosesUnpreparedWork) {
   cluster_.crash_after(step::enlist, {.resource = "orders-db"});
   std::atomic<int> undone{0};
   stock_shelf_.fails([&](Shelf::Step step, const std::string&) {
@@ -112,12 +112,12 @@ TEST_F(CrashTest, LosesWhatIsNotPrepared) {
   });
   auto shop = service();
   EXPECT_THROW(shop->move(), crashed);
-  EXPECT_EQ(ShelfBranch::alive, 0) << "its connections are closed";
-  EXPECT_EQ(undone, 0) << "a dead process says nothing to its databases";
+  EXPECT_EQ(ShelfBranch::alive, 0) << "connections must be closed";
+  EXPECT_EQ(undone, 0) << "a crashed process must not use its databases";
   expect_moved(0);
 }
 
-TEST_F(CrashTest, LetsArriveWhatWasSent) {
+TEST_F(CrashTest, DeliversRequestsSentBeforeCrash) {
   cluster_.crash_after(step::commit);
   auto shop = service();
   EXPECT_THROW(shop->move(), crashed);
@@ -129,11 +129,11 @@ TEST_F(CrashTest, LetsArriveWhatWasSent) {
   expect_moved(1);
 }
 
-TEST_F(CrashTest, LetsNothingElseLeave) {
+TEST_F(CrashTest, SendsNothingAfterCrash) {
   cluster_.crash_before(step::acknowledge, {.resource = "orders-db"});
   auto shop = service();
   EXPECT_THROW(shop->move(), crashed);
-  EXPECT_EQ(order_shelf_.stock("thing"), 1) << "the end was reached, and is not said";
+  EXPECT_EQ(order_shelf_.stock("thing"), 1) << "the branch is committed but not acknowledged";
   const auto all = cluster_.transactions();
   ASSERT_EQ(all.size(), 1u);
   EXPECT_EQ(all[0].state, "committing");
@@ -142,7 +142,7 @@ TEST_F(CrashTest, LetsNothingElseLeave) {
   expect_moved(1);
 }
 
-TEST_F(CrashTest, StrikesTheProcessThatIsNamed) {
+TEST_F(CrashTest, FiltersByProcess) {
   cluster_.crash_before(step::commit, {.process = "other"});
   auto shop = service("shop");
   shop->move();
@@ -154,7 +154,7 @@ TEST_F(CrashTest, StrikesTheProcessThatIsNamed) {
   expect_moved(1);
 }
 
-TEST_F(CrashTest, StrikesTheResourceAndTheTimeThatAreNamed) {
+TEST_F(CrashTest, FiltersByResourceAndOccurrence) {
   cluster_.crash_before(step::enlist, {.resource = "orders-db", .nth = 3});
   auto shop = service();
   shop->move();
@@ -165,7 +165,7 @@ TEST_F(CrashTest, StrikesTheResourceAndTheTimeThatAreNamed) {
   expect_moved(2);
 }
 
-TEST_F(CrashTest, StrikesOnlyOnce) {
+TEST_F(CrashTest, TriggersOnce) {
   cluster_.crash_before(step::prepare);
   EXPECT_THROW(service()->move(), crashed);
   auto shop = service();
@@ -173,7 +173,7 @@ TEST_F(CrashTest, StrikesOnlyOnce) {
   expect_moved(1);
 }
 
-TEST_F(CrashTest, EndsWhateverElseTheClientIsUsedFor) {
+TEST_F(CrashTest, FailsAllLaterCalls) {
   cluster_.crash_before(step::prepare);
   auto shop = service();
   EXPECT_THROW(shop->move(), crashed);
@@ -181,7 +181,7 @@ TEST_F(CrashTest, EndsWhateverElseTheClientIsUsedFor) {
   EXPECT_THROW(shop->client.run("nothing", [](tx&) {}), crashed);
 }
 
-TEST_F(CrashTest, EndsAllThreadsOfTheClient) {
+TEST_F(CrashTest, StopsAllThreads) {
   cluster_.crash_after(step::prepare, {.nth = 50});
   auto shop = service();
   std::atomic<int> dead{0};
@@ -204,7 +204,7 @@ TEST_F(CrashTest, EndsAllThreadsOfTheClient) {
   EXPECT_EQ(stock_shelf_.stock("thing") + order_shelf_.stock("thing"), 0);
 }
 
-TEST_F(CrashTest, StrikesTheThreadsThatEndBranchesToo) {
+TEST_F(CrashTest, TriggersOnPhaseTwoThreads) {
   std::atomic<bool> down{true};
   order_shelf_.fails([&](Shelf::Step step, const std::string&) {
     if (step == Shelf::Step::commit && down) throw std::runtime_error("the database is down");
@@ -213,8 +213,8 @@ TEST_F(CrashTest, StrikesTheThreadsThatEndBranchesToo) {
   shop->move();
   EXPECT_EQ(order_shelf_.prepared(), 1u);
   cluster_.crash_before(step::end, {.resource = "orders-db"});
-  // It is asked for again, sooner or later. The database comes back only then: the first attempt may be on
-  // its way.
+  // The command is eventually resent. Keep the database down until then, because the first attempt may still
+  // be in flight.
   EXPECT_TRUE(eventually([&] {
     cluster_.advance(1s);
     return cluster_.faults_left() == 0;
@@ -227,7 +227,7 @@ TEST_F(CrashTest, StrikesTheThreadsThatEndBranchesToo) {
   expect_moved(1);
 }
 
-TEST_F(CrashTest, OfAServiceBeforeItsVoteLeavesABranchThatTheCoordinatorDoesNotKnow) {
+TEST_F(CrashTest, CrashBeforeVoteLeavesUnregisteredBranch) {
   client payments(cluster_.options("payments")), shop(cluster_.options("shop"));
   ShelfResource accounts(payments, "accounts-db", order_shelf_);
   cluster_.crash_before(step::vote, {.process = "payments"});
@@ -238,7 +238,7 @@ TEST_F(CrashTest, OfAServiceBeforeItsVoteLeavesABranchThatTheCoordinatorDoesNotK
   for (const transaction_seen& each : cluster_.transactions()) EXPECT_TRUE(each.branches.empty());
 }
 
-TEST_F(CrashTest, OfAServiceFailsItsCallerWhoRollsBack) {
+TEST_F(CrashTest, ServiceCrashRollsBackCaller) {
   auto payments = std::make_unique<client>(cluster_.options("payments"));
   auto accounts = std::make_unique<ShelfResource>(*payments, "accounts-db", order_shelf_);
   client shop(cluster_.options("shop"));
@@ -252,7 +252,7 @@ TEST_F(CrashTest, OfAServiceFailsItsCallerWhoRollsBack) {
           payments->serve("pay", paying.headers(), [&](tx& part) { accounts->in(part).add("money", -10); })
               .headers);
     } catch (const crashed&) {
-      throw std::runtime_error("no answer");  // as an HTTP client would say
+      throw std::runtime_error("no response");  // as an HTTP client would
     }
   };
   EXPECT_THROW(shop.run("order", order), std::runtime_error);
@@ -267,7 +267,7 @@ TEST_F(CrashTest, OfAServiceFailsItsCallerWhoRollsBack) {
   EXPECT_EQ(stock_shelf_.stock("order"), 0);
 }
 
-TEST_F(CrashTest, StrikesWhereABranchIsPreparedOnTheCoordinatorsWord) {
+TEST_F(CrashTest, TriggersOnSharedBranchPrepare) {
   auto payments = std::make_unique<client>(cluster_.options("payments"));
   auto accounts = std::make_unique<ShelfResource>(*payments, "accounts-db", order_shelf_);
   client shop(cluster_.options("shop"));
@@ -283,7 +283,7 @@ TEST_F(CrashTest, StrikesWhereABranchIsPreparedOnTheCoordinatorsWord) {
   EXPECT_TRUE(eventually([&] {
     cluster_.advance(1s);
     return ordered.wait_for(0s) == std::future_status::ready;
-  })) << "its deadline passes";
+  })) << "the transaction did not time out";
   EXPECT_FALSE(ordered.get().ok());
   accounts.reset();
   payments.reset();

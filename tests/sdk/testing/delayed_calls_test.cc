@@ -1,5 +1,5 @@
-// A process that is held up while it opens a session, as on a machine that was suspended: what it then knows
-// of the leader's clock is old.
+// Tests a process that stalls while opening a session, as on a suspended machine. Its estimate of the
+// leader's clock is then stale.
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -17,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Holds up whoever has just heard the answer to open_session.
+// Stalls the caller right after it receives the response to open_session.
 class HoldingGate final : public sdk::Gate {
  public:
   HoldingGate(std::unique_ptr<sdk::Gate> before, std::function<void()>& hold)
@@ -37,7 +37,7 @@ class HoldingGate final : public sdk::Gate {
   std::function<void()>& hold_;
 };
 
-// As the kit's own, but for that gate.
+// Wraps the test kit's probe and adds a StallingGate.
 class HoldingProbe final : public sdk::Probe {
  public:
   HoldingProbe(std::shared_ptr<sdk::Probe> of, std::function<void()> hold)
@@ -56,10 +56,10 @@ class HoldingProbe final : public sdk::Probe {
 
  private:
   const std::shared_ptr<sdk::Probe> of_;
-  std::function<void()> hold_;  // once
+  std::function<void()> hold_;  // runs once
 };
 
-TEST(HeldUp, OpensAnotherSessionRatherThanBelieveAnOldClock) {
+TEST(StalledClient, ReopensSessionIfClockIsStale) {
   sdk::Shelf shelf(sdk::Shelf::Ages::as_they_are);
   cluster cluster;
   client_options options = cluster.options();
@@ -74,7 +74,7 @@ TEST(HeldUp, OpensAnotherSessionRatherThanBelieveAnOldClock) {
     ++attempts;
     stock.in(in).add("thing", -1);
   });
-  EXPECT_EQ(attempts, 1) << "its transactions' deadlines are not past from the beginning";
+  EXPECT_EQ(attempts, 1) << "a new transaction must not start past its deadline";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The page for users shows what is compiled and tested here.
+// Checks that docs/testing.md shows the example that is compiled and run here.
 #include <fstream>
 #include <sstream>
 
@@ -14,7 +14,7 @@ std::string content(const std::string& path) {
   return text.str();
 }
 
-TEST(Docs, ShowTheExampleAsItIs) {
+TEST(Docs, ContainExampleVerbatim) {
   const std::string example = content("tests/sdk/testing/example_test.cc");
   ASSERT_FALSE(example.empty());
   EXPECT_NE(content("docs/testing.md").find("```cpp\n" + example + "```\n"), std::string::npos)

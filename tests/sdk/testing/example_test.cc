@@ -1,5 +1,5 @@
-// A service that moves money between two databases, and its test: whatever step its process dies at, no money
-// is lost or made.
+// A service that transfers money between two databases, and a test that the total is conserved whichever step
+// the service crashes at.
 #include <filesystem>
 #include <string>
 #include <tuple>
@@ -14,7 +14,7 @@ namespace {
 
 using vow::testing::step;
 
-// The service. It takes its client's options from outside: that is all that a test needs.
+// The service under test. It only has to accept its client options from the caller.
 class bank {
  public:
   bank(vow::client_options options, const std::string& folder)
@@ -50,7 +50,7 @@ class bank_test : public ::testing::TestWithParam<std::tuple<step, bool>> {
 
   int balance(const std::string& account) { return ask(account, "SELECT balance FROM account"); }
 
-  // With a plain connection, as somebody else would who looks into the database.
+  // Runs `sql` on a plain SQLite connection, bypassing Vow.
   int ask(const std::string& account, const std::string& sql) {
     sqlite3* database = nullptr;
     EXPECT_EQ(sqlite3_open((folder_ + "/" + account + ".db").c_str(), &database), SQLITE_OK);
@@ -68,7 +68,7 @@ class bank_test : public ::testing::TestWithParam<std::tuple<step, bool>> {
   vow::testing::cluster cluster_;
 };
 
-TEST_P(bank_test, keeps_all_money_wherever_its_process_dies) {
+TEST_P(bank_test, conserves_money_across_crashes) {
   const auto [at, after] = GetParam();
   if (after) {
     cluster_.crash_after(at);
@@ -80,7 +80,7 @@ TEST_P(bank_test, keeps_all_money_wherever_its_process_dies) {
     EXPECT_THROW(dies.save(30), vow::testing::crashed);
   }
 
-  // The service is started again. It knows nothing of what happened; its client finds what is left.
+  // Restart the service. Its client recovers the branches that the crash left prepared.
   bank again(cluster_.options("bank"), folder_);
   cluster_.settle();
   const int saved = balance("savings");

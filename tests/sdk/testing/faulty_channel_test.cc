@@ -1,4 +1,4 @@
-// What leaves a process that a test has killed: nothing.
+// Tests that a crashed process sends no requests.
 #include "participant-sdk/testing/faulty_channel.h"
 
 #include <gtest/gtest.h>
@@ -11,14 +11,14 @@ namespace {
 using namespace std::chrono_literals;
 using Kind = rpc::CallFailure::Kind;
 
-// Answers nothing, and counts.
+// A caller that counts requests and never responds.
 struct Silent final : rpc::Caller {
   void call(rpc::CallFrame&, rpc::CallTimeout, rpc::CallDone) override { ++calls; }
   void call_and_wait(rpc::CallFrame&, rpc::CallTimeout, const rpc::CallDone&) override { ++calls; }
   int calls = 0;
 };
 
-TEST(Wire, CarriesNothingOfADeadProcess) {
+TEST(FaultyChannel, SendsNothingAfterCrash) {
   const auto stage = std::make_shared<Stage>();
   const auto process = std::make_shared<Process>("shop", stage);
   Silent coordinator;

@@ -1,4 +1,4 @@
-// Requests and answers that get lost or late: whatever does, each transaction has its effect once.
+// Tests that each transaction takes effect once despite lost or delayed requests and responses.
 #include <chrono>
 #include <future>
 #include <mutex>
@@ -31,18 +31,18 @@ class NetworkTest : public ::testing::Test {
       stock_.in(in).add("thing", -1);
     });
   }
-  // Of which another process does a part: it votes by a call of its own, and is told how it ends.
+  // Calls another process, which sends its own vote and receives a phase-two command.
   void order(tx& in) {
     call taking = in.call();
     taking.answered(
         other_.serve("take", taking.headers(), [&](tx& part) { other_stock_.in(part).add("thing", -1); })
             .headers);
   }
-  // Does not wait for that part to be done.
+  // Runs order() in a transaction without waiting for the remote phase two.
   void take_elsewhere() {
     client_.run("order", {.completion_timeout = 1ms}, [&](tx& in) { order(in); });
   }
-  // A client noticed that something it said, or was told, did not arrive.
+  // Expects a client to have logged a dropped request or response.
   void expect_lost() {
     const std::lock_guard lock(log_mutex_);
     EXPECT_THAT(log_, Contains(HasSubstr("dropped by an injected fault")));
@@ -75,7 +75,7 @@ class NetworkTest : public ::testing::Test {
   std::string last_xid_;
 };
 
-TEST_F(NetworkTest, ACommitWhoseAnswerIsLostIsCommittedOnce) {
+TEST_F(NetworkTest, LostCommitResponseCommitsOnce) {
   cluster_.drop_reply(request::commit);
   take();
   EXPECT_EQ(attempts_, 1);
@@ -83,7 +83,7 @@ TEST_F(NetworkTest, ACommitWhoseAnswerIsLostIsCommittedOnce) {
   expect_taken(shelf_, 1);
 }
 
-TEST_F(NetworkTest, ACommitThatIsLostIsSaidAgain) {
+TEST_F(NetworkTest, ResendsLostCommit) {
   cluster_.drop_request(request::commit);
   take();
   EXPECT_EQ(attempts_, 1);
@@ -91,47 +91,47 @@ TEST_F(NetworkTest, ACommitThatIsLostIsSaidAgain) {
   expect_taken(shelf_, 1);
 }
 
-TEST_F(NetworkTest, AVoteThatIsLostRollsBackAndIsRunAgain) {
+TEST_F(NetworkTest, LostVoteRetriesTransaction) {
   cluster_.drop_request(request::vote);
   take();
   EXPECT_EQ(attempts_, 2);
   expect_taken(shelf_, 1);
 }
 
-TEST_F(NetworkTest, AVoteOfAServiceWhoseAnswerIsLostIsSaidAgain) {
+TEST_F(NetworkTest, ResendsVoteAfterLostResponse) {
   cluster_.drop_reply(request::vote, {.process = "other"});
   take_elsewhere();
   expect_lost();
   expect_taken(other_shelf_, 1);
 }
 
-TEST_F(NetworkTest, ACommandThatIsLostComesAgain) {
+TEST_F(NetworkTest, RedeliversLostCommand) {
   take_elsewhere();
   cluster_.settle();
   cluster_.drop_reply(request::poll, {.process = "other"});
-  take_elsewhere();  // by the poll that is under way
+  take_elsewhere();  // delivered by the poll that is already pending
   take_elsewhere();
   EXPECT_TRUE(eventually([&] { return cluster_.faults_left() == 0; }));
   expect_taken(other_shelf_, 3);
   expect_lost();
 }
 
-TEST_F(NetworkTest, AReportThatIsLostIsAskedForAgain) {
+TEST_F(NetworkTest, RecoversFromLostReport) {
   cluster_.drop_request(request::report);
   take();
   expect_taken(shelf_, 1);
   EXPECT_EQ(cluster_.transactions().at(0).branches.at(0).standing, "finished");
 }
 
-TEST_F(NetworkTest, ARollbackThatIsLostIsSaidAgain) {
-  // It is said at once, which nobody waits for, and once more after the work here was undone.
+TEST_F(NetworkTest, ResendsLostRollback) {
+  // The rollback is sent immediately without waiting, and again after the local branches are rolled back.
   cluster_.drop_request(request::rollback);
   cluster_.drop_request(request::rollback);
   std::string xid;
   const auto changes_its_mind = [&](tx& in) {
     xid = in.xid();
     order(in);
-    throw std::logic_error("changed my mind");
+    throw std::logic_error("application error");
   };
   EXPECT_THROW(client_.run("order", changes_its_mind), std::logic_error);
   EXPECT_EQ(cluster_.outcome(xid), outcome::rolled_back);
@@ -139,7 +139,7 @@ TEST_F(NetworkTest, ARollbackThatIsLostIsSaidAgain) {
   expect_taken(other_shelf_, 0);
 }
 
-TEST_F(NetworkTest, AQuestionWhoseAnswerIsLostIsAskedAgain) {
+TEST_F(NetworkTest, RetriesOutcomeQueryAfterLostResponse) {
   take();
   cluster_.drop_reply(request::outcome);
   EXPECT_EQ(client_.wait(last_xid_, 5s), outcome::committed);
@@ -147,7 +147,7 @@ TEST_F(NetworkTest, AQuestionWhoseAnswerIsLostIsAskedAgain) {
   EXPECT_EQ(cluster_.faults_left(), 0u);
 }
 
-TEST_F(NetworkTest, ARequestThatIsLateArrivesWhenTimeHasPassed) {
+TEST_F(NetworkTest, DelayedRequestArrivesAfterAdvance) {
   cluster_.delay(request::commit, 1900ms);  // shorter than client_options::call_timeout
   auto taken = std::async(std::launch::async, [&] { take(); });
   EXPECT_TRUE(eventually([&] { return cluster_.faults_left() == 0; }));
@@ -159,13 +159,13 @@ TEST_F(NetworkTest, ARequestThatIsLateArrivesWhenTimeHasPassed) {
   expect_taken(shelf_, 1);
 }
 
-TEST_F(NetworkTest, ARequestThatWasGivenUpArrivesAllTheSame) {
+TEST_F(NetworkTest, TimedOutRequestStillArrives) {
   cluster_.delay(request::commit, 5s);  // longer than client_options::call_timeout
   auto taken = std::async(std::launch::async, [&] { take(); });
   EXPECT_TRUE(eventually([&] { return cluster_.faults_left() == 0; }));
   EXPECT_EQ(taken.wait_for(20ms), std::future_status::timeout);
   cluster_.advance(3s);
-  EXPECT_EQ(taken.wait_for(20s), std::future_status::ready) << "it is said again";
+  EXPECT_EQ(taken.wait_for(20s), std::future_status::ready) << "the commit was not resent";
   cluster_.advance(2s);
   expect_taken(shelf_, 1);
 }

@@ -9,7 +9,7 @@
 namespace vow::testing {
 namespace {
 
-// What the kernel answers to somebody else who wants the port for a socket of the usual kind.
+// Binds an ordinary socket to the port. Returns the errno, or 0 on success.
 int error_of_taking(std::uint16_t port) {
   const net::Socket other(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in address{};
@@ -19,7 +19,7 @@ int error_of_taking(std::uint16_t port) {
   return ::bind(other.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ? 0 : errno;
 }
 
-TEST(HeldPort, StaysItsServersWhileThatIsStopped) {
+TEST(HeldPort, StaysReservedWhileServerIsStopped) {
   const HeldPort port;
   for (int start = 0; start < 2; ++start) {
     EXPECT_EQ(error_of_taking(port.number()), EADDRINUSE);

@@ -1,4 +1,4 @@
-// The clock of a cluster and of its clients: a test lets time pass without waiting for it.
+// Tests the virtual clock shared by a cluster and its clients.
 #include <chrono>
 #include <future>
 
@@ -18,14 +18,14 @@ using Machine = std::chrono::steady_clock;
 
 class TimeTest : public ::testing::Test {
  protected:
-  ~TimeTest() override { EXPECT_LT(Machine::now() - begun_, 55s) << "a minute should pass at once"; }
+  ~TimeTest() override { EXPECT_LT(Machine::now() - begun_, 55s) << "advancing the clock must not take real time"; }
 
   const Machine::time_point begun_ = Machine::now();
   Shelf shelf_{Shelf::Ages::as_they_are};
   cluster cluster_;
 };
 
-TEST_F(TimeTest, EndsWorkInAClientByItsDeadline) {
+TEST_F(TimeTest, ExpiresTransactionInClient) {
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
   const auto result = client.try_run("take", {.timeout = 60s, .retry = retry::never()}, [&](tx& in) {
@@ -38,7 +38,7 @@ TEST_F(TimeTest, EndsWorkInAClientByItsDeadline) {
   EXPECT_EQ(result.error().code(), "VOW-5006");
 }
 
-TEST_F(TimeTest, EndsTransactionsAtTheCoordinatorByTheirDeadline) {
+TEST_F(TimeTest, ExpiresTransactionInCoordinator) {
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
   cluster_.crash_after(step::vote);
@@ -55,7 +55,7 @@ TEST_F(TimeTest, EndsTransactionsAtTheCoordinatorByTheirDeadline) {
   EXPECT_EQ(cluster_.outcome(xid), outcome::rolled_back);
 }
 
-TEST_F(TimeTest, EndsTheWaitForAnOutcome) {
+TEST_F(TimeTest, ExpiresOutcomeWait) {
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
   std::promise<void> prepared;
@@ -83,7 +83,7 @@ TEST_F(TimeTest, EndsTheWaitForAnOutcome) {
   EXPECT_EQ(cluster_.outcome(ended.error().xid()), outcome::rolled_back);
 }
 
-TEST_F(TimeTest, MakesOldWhatIsLeftPrepared) {
+TEST_F(TimeTest, AgesPreparedBranches) {
   {
     client dies(cluster_.options());
     ShelfResource stock(dies, "stock-db", shelf_);
@@ -98,7 +98,7 @@ TEST_F(TimeTest, MakesOldWhatIsLeftPrepared) {
   EXPECT_EQ(shelf_.prepared(), 0u);
 }
 
-TEST_F(TimeTest, GoesOnWithWorkAfterALongTime) {
+TEST_F(TimeTest, KeepsWorkingAfterLongJumps) {
   client client(cluster_.options());
   ShelfResource stock(client, "stock-db", shelf_);
   for (int hour = 0; hour < 24; ++hour) {

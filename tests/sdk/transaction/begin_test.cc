@@ -1,4 +1,4 @@
-// Transactions of programs that react to events: begun in one place, ended in another.
+// Tests the explicit and asynchronous transaction API for event-driven applications.
 #include <atomic>
 #include <future>
 
@@ -50,38 +50,38 @@ class BeginTest : public World {
       std::make_unique<ShelfResource>(*client_, "orders-db", order_shelf_);
 };
 
-TEST_F(BeginTest, CommitsWhenItIsTold) {
+TEST_F(BeginTest, CommitsExplicitly) {
   tx in = work();
   EXPECT_EQ(stock_shelf_.stock("thing"), 0);
   client_->commit(in);
   expect_moved(1);
-  EXPECT_THROW(client_->commit(in), misuse) << "it is over";
+  EXPECT_THROW(client_->commit(in), misuse) << "the transaction is already finished";
   expect_moved(1);
 }
 
-TEST_F(BeginTest, RollsBackWhenItIsTold) {
+TEST_F(BeginTest, RollsBackExplicitly) {
   tx in = work();
   client_->rollback(in);
   expect_moved(0);
 }
 
-TEST_F(BeginTest, RollsBackWhatIsDropped) {
+TEST_F(BeginTest, RollsBackOnDestruction) {
   { const tx dropped = work(); }
   expect_moved(0);
 }
 
-TEST_F(BeginTest, WhoDropsItDoesNotWaitForTheDatabase) {
+TEST_F(BeginTest, DestructorDoesNotWaitForDatabase) {
   std::promise<void> go;
   const auto allowed = go.get_future().share();
   stock_shelf_.fails([&](Step step, const std::string&) {
     if (step == Step::rollback) allowed.wait();
   });
   { const tx dropped = work(); }
-  go.set_value();  // only reached because nobody waited
+  go.set_value();  // reached only if the destructor did not block
   expect_moved(0);
 }
 
-TEST_F(BeginTest, WhatIsDroppedMayEndAfterItsResource) {
+TEST_F(BeginTest, DroppedTransactionMayOutliveResource) {
   std::promise<void> go;
   const auto allowed = go.get_future().share();
   std::atomic<int> databases{0};
@@ -98,7 +98,7 @@ TEST_F(BeginTest, WhatIsDroppedMayEndAfterItsResource) {
   EXPECT_GE(databases, 1) << "the branch was rolled back in a database that was destroyed";
 }
 
-TEST_F(BeginTest, CommitsElsewhere) {
+TEST_F(BeginTest, CommitsAsyncOnAnotherThread) {
   const auto here = std::this_thread::get_id();
   std::promise<std::thread::id> there;
   client_->commit_async(work(), [&](std::exception_ptr problem) {
@@ -109,14 +109,14 @@ TEST_F(BeginTest, CommitsElsewhere) {
   expect_moved(1);
 }
 
-TEST_F(BeginTest, CommitsManyAtOnce) {
+TEST_F(BeginTest, CommitsManyConcurrently) {
   std::vector<std::future<std::exception_ptr>> all;
   for (int i = 0; i < 100; ++i) all.push_back(commit_async(work()));
   for (auto& each : all) EXPECT_EQ(words_of(each.get()), "");
   expect_moved(100);
 }
 
-TEST_F(BeginTest, TellsWhyItIsNotCommitted) {
+TEST_F(BeginTest, CommitAsyncReportsError) {
   order_shelf_.fails([](Step step, const std::string&) {
     if (step == Step::prepare) throw std::runtime_error("disk full");
   });
@@ -126,8 +126,8 @@ TEST_F(BeginTest, TellsWhyItIsNotCommitted) {
   expect_moved(0);
 }
 
-// More than there are threads for.
-TEST_F(BeginTest, RunsManyAtOnceAndWaitsForThemAtItsEnd) {
+// Starts more transactions than the client has threads.
+TEST_F(BeginTest, DestructorWaitsForAsyncRuns) {
   std::atomic<int> done = 0;
   std::atomic<int> runs = 0;
   for (int i = 0; i < 100; ++i) {
@@ -148,7 +148,7 @@ TEST_F(BeginTest, RunsManyAtOnceAndWaitsForThemAtItsEnd) {
   EXPECT_EQ(order_shelf_.stock("thing"), 100);
 }
 
-TEST_F(BeginTest, TellsWhyARunHasFailed) {
+TEST_F(BeginTest, RunAsyncReportsError) {
   std::promise<std::string> told;
   client_->run_async(
       "fail", [](tx&) { throw std::logic_error("no"); },

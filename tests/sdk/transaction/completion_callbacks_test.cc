@@ -1,4 +1,4 @@
-// What a program adds to a transaction: work before it is prepared, and what to do once it has ended.
+// Tests the before_prepare, after_commit and after_rollback callbacks.
 #include <atomic>
 #include <string>
 #include <vector>
@@ -25,7 +25,7 @@ class Afterwards : public World {
     in.after_commit([this, who] { said_.push_back(who + " committed"); });
     in.after_rollback([this, who] { said_.push_back(who + " rolled back"); });
   }
-  // The part of another process, which is told how it ends.
+  // Calls another process, which registers its own callbacks.
   void pay(tx& in, const run_options& options = {}) {
     call paying = in.call();
     const auto work = [&](tx& part) {
@@ -47,7 +47,7 @@ class Afterwards : public World {
   std::atomic<int> parts_rolled_back_{0};
 };
 
-TEST_F(Afterwards, IsDoneOnceForTheEndThatCame) {
+TEST_F(Afterwards, RunOnceForActualOutcome) {
   shop_.run("order", [&](tx& in) {
     orders_.in(in).add("order", 1);
     note(in, "it");
@@ -56,13 +56,13 @@ TEST_F(Afterwards, IsDoneOnceForTheEndThatCame) {
   EXPECT_THAT(said_, ElementsAre("it committed"));
   const auto fails = [&](tx& in) {
     note(in, "another");
-    throw std::logic_error("changed my mind");
+    throw std::logic_error("application error");
   };
   EXPECT_THROW(shop_.run("order", fails), std::logic_error);
   EXPECT_THAT(said_, ElementsAre("it committed", "another rolled back"));
 }
 
-TEST_F(Afterwards, EachAttemptHasItsOwn) {
+TEST_F(Afterwards, AreScopedToOneAttempt) {
   int attempts = 0;
   shop_.run("order", [&](tx& in) {
     orders_.in(in).add("order", 1);
@@ -72,7 +72,7 @@ TEST_F(Afterwards, EachAttemptHasItsOwn) {
   EXPECT_THAT(said_, ElementsAre("1 rolled back", "2 committed"));
 }
 
-TEST_F(Afterwards, WhatItThrowsHarmsNobody) {
+TEST_F(Afterwards, IgnoreCallbackExceptions) {
   shop_.run("order", [&](tx& in) {
     orders_.in(in).add("order", 1);
     in.after_commit([] { throw std::runtime_error("no cache"); });
@@ -83,7 +83,7 @@ TEST_F(Afterwards, WhatItThrowsHarmsNobody) {
   EXPECT_THAT(said_, ElementsAre("it committed"));
 }
 
-TEST_F(Afterwards, WorkBeforePreparingIsPartOfIt) {
+TEST_F(Afterwards, BeforePrepareRunsInsideTransaction) {
   shop_.run("order", [&](tx& in) {
     in.before_prepare([&] {
       orders_.in(in).add("order", 1);
@@ -99,8 +99,8 @@ TEST_F(Afterwards, WorkBeforePreparingIsPartOfIt) {
   EXPECT_EQ(order_shelf_.stock("order"), 11);
 }
 
-// Also if several of its calls share a branch.
-TEST_F(Afterwards, ACalledServiceIsToldToo) {
+// Covers both separate and shared branches.
+TEST_F(Afterwards, RunInCalledService) {
   int rounds = 0;
   for (const bool share : {false, true}) {
     ++rounds;
@@ -109,7 +109,7 @@ TEST_F(Afterwards, ACalledServiceIsToldToo) {
     EXPECT_TRUE(eventually([&] { return parts_committed_ == rounds; }));
     const auto fails = [&](tx& in) {
       pay(in, how);
-      throw std::logic_error("changed my mind");
+      throw std::logic_error("application error");
     };
     EXPECT_THROW(shop_.run("order", fails), std::logic_error);
     EXPECT_TRUE(eventually([&] { return parts_rolled_back_ == rounds; }));

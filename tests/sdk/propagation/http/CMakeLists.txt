@@ -4,7 +4,7 @@ vow_test(sdk_poco
   LABELS asan
   SHARDS 2)
 
-# A process beside the test.
+# A second instance of the payment service.
 vow_test_program(payments_process SOURCES payments_process.cc DEPENDS sdk_poco sdk_postgres sdk_mysql sdk_sqlite)
 
 vow_test(sdk_charge_once

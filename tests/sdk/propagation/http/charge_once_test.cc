@@ -1,5 +1,5 @@
-// The proof that a request which comes again charges once: whenever it comes, and to whichever instance of
-// the service. Real HTTP, real databases.
+// Tests that a retried request charges once, regardless of its timing and of the service instance that
+// receives it. Uses real HTTP servers and databases.
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -20,8 +20,6 @@ namespace {
 
 using testing::Relay;
 
-// --- the shop
-
 class ChargeOnceTest : public sdk::World, public ::testing::WithParamInterface<std::string> {
  protected:
   ChargeOnceTest() {
@@ -30,29 +28,29 @@ class ChargeOnceTest : public sdk::World, public ::testing::WithParamInterface<s
     if (GetParam() == "sqlite") till_ = std::make_unique<SqliteSeen>(directory_.path() + "/till.db");
   }
 
-  // In the shop's transaction: its order, and the call of the payment service.
+  // Records an order and calls the payment service.
   std::string order(tx& in, std::uint16_t port) {
     if (sqlite3_exec(orders_.enlist(in), "INSERT INTO charge SELECT count(*) + 1, 'order' FROM charge",
                      nullptr, nullptr, nullptr) != SQLITE_OK)
-      throw std::runtime_error("the order cannot be kept");
+      throw std::runtime_error("cannot insert the order");
     HTTPClientSession session("127.0.0.1", port);
     HTTPRequest request(HTTPRequest::HTTP_POST, "/pay", HTTPRequest::HTTP_1_1);
     return send(in, session, request, "order").body;
   }
-  // As a network or a proxy might that repeats what it has seen.
+  // Replays a request, as a network or proxy might.
   static answer repeat(const std::string& context, std::uint16_t port) {
     HTTPClientSession session("127.0.0.1", port);
     HTTPRequest request(HTTPRequest::HTTP_POST, "/pay", HTTPRequest::HTTP_1_1);
     request.set("vow-context", context);
     return detail::send_once(session, request, "order");
   }
-  // Of the first call of a transaction in the shop.
+  // Returns the context header of the transaction's first call.
   static std::string context_of_first_call(const tx& in) {
     return sdk::encode(sdk::Context{in.xid(), sdk::call_path(sdk::root_path, 0)});
   }
   PaymentsProcess another_instance() { return {VOW_PAYMENTS, cell_.addresses()[0], till_->place()}; }
 
-  // Each order is charged once, and so many there are; nothing is left under way.
+  // Expects `times` orders, each charged once, and no unfinished transactions.
   void expect_orders(int times) {
     EXPECT_TRUE(eventually([&] { return unfinished() == 0; })) << unfinished() << " are unfinished";
     EXPECT_TRUE(eventually([&] { return till_->is_at_rest() && order_book_.is_at_rest(); }));
@@ -67,9 +65,9 @@ class ChargeOnceTest : public sdk::World, public ::testing::WithParamInterface<s
   sqlite::resource orders_{shop_, "orders-db", order_book_.place().where};
 };
 
-// --- one instance
+// Retries that reach the same instance.
 
-TEST_P(ChargeOnceTest, WhileTheFirstRequestIsAtWork) {
+TEST_P(ChargeOnceTest, RetryDuringFirstRequest) {
   Relay* way = nullptr;
   Payments* service = nullptr;
   Payments payments(options("payments"), till_->place(), {.before = [&](int) {
@@ -85,7 +83,7 @@ TEST_P(ChargeOnceTest, WhileTheFirstRequestIsAtWork) {
   expect_orders(1);
 }
 
-TEST_P(ChargeOnceTest, AfterTheFirstRequestIsDone) {
+TEST_P(ChargeOnceTest, RetryAfterFirstRequest) {
   Payments payments(options("payments"), till_->place());
   const Relay relay([&](int nth) -> Relay::Way {
     return {.port = payments.port(), .answer_bytes = nth == 0 ? 0 : 1U << 20};
@@ -97,7 +95,7 @@ TEST_P(ChargeOnceTest, AfterTheFirstRequestIsDone) {
   expect_orders(1);
 }
 
-TEST_P(ChargeOnceTest, AfterTheCommit) {
+TEST_P(ChargeOnceTest, ReplayAfterCommit) {
   Payments payments(options("payments"), till_->place());
   std::string context;
   shop_.run("order", [&](tx& in) {
@@ -105,32 +103,32 @@ TEST_P(ChargeOnceTest, AfterTheCommit) {
     (void)order(in, payments.port());
   });
   for (int nth = 0; nth < 3; ++nth)
-    EXPECT_EQ(repeat(context, payments.port()).body, "receipt for order") << "the same answer again";
+    EXPECT_EQ(repeat(context, payments.port()).body, "receipt for order") << "the response must be replayed";
   EXPECT_EQ(payments.charges(), 1);
   expect_orders(1);
 }
 
-TEST_P(ChargeOnceTest, NotAfterARollback) {
+TEST_P(ChargeOnceTest, ReplayAfterRollback) {
   Payments payments(options("payments"), till_->place());
   std::string context;
   EXPECT_THROW(shop_.run("order",
                          [&](tx& in) {
                            context = context_of_first_call(in);
                            (void)order(in, payments.port());
-                           throw std::logic_error("changed my mind");
+                           throw std::logic_error("application error");
                          }),
                std::logic_error);
   for (int nth = 0; nth < 3; ++nth) (void)repeat(context, payments.port());
   expect_orders(0);
 }
 
-TEST_P(ChargeOnceTest, NotAfterARollbackBeforeWhichItNeverCame) {
+TEST_P(ChargeOnceTest, FirstDeliveryAfterRollback) {
   Payments payments(options("payments"), till_->place());
   std::string context;
   EXPECT_THROW(shop_.run("order",
                          [&](tx& in) {
                            context = context_of_first_call(in);
-                           (void)order(in, 1);  // where nobody listens
+                           (void)order(in, 1);  // nothing listens on port 1
                          }),
                rolled_back);
   for (int nth = 0; nth < 3; ++nth)
@@ -138,7 +136,7 @@ TEST_P(ChargeOnceTest, NotAfterARollbackBeforeWhichItNeverCame) {
   expect_orders(0);
 }
 
-TEST_P(ChargeOnceTest, NotIfTheAnswerIsLostForGood) {
+TEST_P(ChargeOnceTest, RollsBackIfEveryResponseIsLost) {
   Payments payments(options("payments"), till_->place());
   const Relay relay([&](int) -> Relay::Way { return {.port = payments.port(), .answer_bytes = 0}; });
   const auto result =
@@ -149,10 +147,9 @@ TEST_P(ChargeOnceTest, NotIfTheAnswerIsLostForGood) {
   expect_orders(0);
 }
 
-// --- another instance of the service, which knows nothing of the first request
+// Retries that reach another instance, which has not seen the first request.
 
-// The first one is held up, before or after it has touched the database, until the other instance has
-// answered.
+// Blocks the first request, before or after its database work, until the other instance has responded.
 class HeldUpTest : public ChargeOnceTest {
  protected:
   void order_twice(const std::function<Payments::Hooks(std::function<void()> hold)>& where) {
@@ -172,15 +169,15 @@ class HeldUpTest : public ChargeOnceTest {
   }
 };
 
-TEST_P(HeldUpTest, ElsewhereBeforeTheFirstRequestBeginsItsWork) {
+TEST_P(HeldUpTest, RetryOnOtherInstanceBeforeFirstRequestWrites) {
   order_twice([](const auto& hold) { return Payments::Hooks{.before = [hold](int) { hold(); }}; });
 }
 
-TEST_P(HeldUpTest, ElsewhereWhileTheFirstRequestIsAtWork) {
+TEST_P(HeldUpTest, RetryOnOtherInstanceAfterFirstRequestWrites) {
   order_twice([](const auto& hold) { return Payments::Hooks{.after = [hold](tx&) { hold(); }}; });
 }
 
-TEST_P(ChargeOnceTest, ElsewhereAfterTheFirstRequestIsDone) {
+TEST_P(ChargeOnceTest, RetryOnOtherInstanceAfterFirstRequest) {
   Payments payments(options("payments"), till_->place());
   const PaymentsProcess other = another_instance();
   const Relay relay([&](int nth) -> Relay::Way {
@@ -191,12 +188,12 @@ TEST_P(ChargeOnceTest, ElsewhereAfterTheFirstRequestIsDone) {
     ++attempts;
     (void)order(in, relay.port());
   });
-  EXPECT_EQ(attempts, 2) << "the other instance cannot answer for the first one, so all of it is done again";
+  EXPECT_EQ(attempts, 2) << "the other instance has no cached response, so the transaction is retried";
   EXPECT_EQ(payments.charges(), 1);
   expect_orders(1);
 }
 
-TEST_P(ChargeOnceTest, ElsewhereAfterTheCommit) {
+TEST_P(ChargeOnceTest, ReplayOnOtherInstanceAfterCommit) {
   Payments payments(options("payments"), till_->place());
   const PaymentsProcess other = another_instance();
   std::string context;
@@ -209,7 +206,7 @@ TEST_P(ChargeOnceTest, ElsewhereAfterTheCommit) {
   expect_orders(1);
 }
 
-TEST_P(ChargeOnceTest, NotElsewhereAfterARollback) {
+TEST_P(ChargeOnceTest, ReplayOnOtherInstanceAfterRollback) {
   Payments payments(options("payments"), till_->place());
   const PaymentsProcess other = another_instance();
   std::string context;
@@ -217,7 +214,7 @@ TEST_P(ChargeOnceTest, NotElsewhereAfterARollback) {
                          [&](tx& in) {
                            context = context_of_first_call(in);
                            (void)order(in, payments.port());
-                           throw std::logic_error("changed my mind");
+                           throw std::logic_error("application error");
                          }),
                std::logic_error);
   for (int nth = 0; nth < 3; ++nth)
@@ -225,11 +222,10 @@ TEST_P(ChargeOnceTest, NotElsewhereAfterARollback) {
   expect_orders(0);
 }
 
-// --- a service that calls another: each charge is booked, elsewhere
-
+// Nested calls: the payment service records each charge in a ledger service.
 class ChainTest : public ChargeOnceTest {
  protected:
-  // The payment service's call, within its work.
+  // Calls the ledger from within the payment service's handler.
   void book(tx& in, std::uint16_t port) {
     HTTPClientSession session("127.0.0.1", port);
     (void)send(in, session, HTTPRequest(HTTPRequest::HTTP_POST, "/book", HTTPRequest::HTTP_1_1), "entry");
@@ -243,21 +239,21 @@ class ChainTest : public ChargeOnceTest {
   Payments ledger_{options("ledger"), books_.place()};
 };
 
-TEST_P(ChainTest, ALostAnswerOfTheLastServiceIsAskedForByTheOneBefore) {
+TEST_P(ChainTest, MiddleServiceRetriesLostLedgerResponse) {
   const Relay to_ledger([&](int nth) -> Relay::Way {
     return {.port = ledger_.port(), .answer_bytes = nth == 0 ? 0 : 1U << 20};
   });
   Payments payments(options("payments"), till_->place(),
                     {.after = [&](tx& in) { book(in, to_ledger.port()); }});
   shop_.run("order", {.retry = retry::never()}, [&](tx& in) { (void)order(in, payments.port()); });
-  EXPECT_EQ(payments.requests(), 1) << "the shop has not noticed";
+  EXPECT_EQ(payments.requests(), 1) << "the shop must not retry";
   EXPECT_EQ(ledger_.requests(), 2);
   EXPECT_EQ(ledger_.charges(), 1);
   expect_orders(1);
   expect_entries(1);
 }
 
-TEST_P(ChainTest, ALostAnswerOfTheServiceBetweenBooksNothingTwice) {
+TEST_P(ChainTest, LostMiddleResponseDoesNotRepeatNestedCall) {
   Payments payments(options("payments"), till_->place(),
                     {.after = [&](tx& in) { book(in, ledger_.port()); }});
   const Relay relay([&](int nth) -> Relay::Way {
@@ -270,7 +266,7 @@ TEST_P(ChainTest, ALostAnswerOfTheServiceBetweenBooksNothingTwice) {
   expect_entries(1);
 }
 
-TEST_P(ChainTest, AnAnswerOfTheLastServiceThatIsLostForGoodRollsAllBack) {
+TEST_P(ChainTest, RollsBackIfEveryLedgerResponseIsLost) {
   const Relay to_ledger([&](int) -> Relay::Way { return {.port = ledger_.port(), .answer_bytes = 0}; });
   Payments payments(options("payments"), till_->place(),
                     {.after = [&](tx& in) { book(in, to_ledger.port()); }});
@@ -286,9 +282,9 @@ TEST_P(ChainTest, AnAnswerOfTheLastServiceThatIsLostForGoodRollsAllBack) {
 }
 
 std::string name_of(const ::testing::TestParamInfo<std::string>& info) { return info.param; }
-INSTANTIATE_TEST_SUITE_P(Of, ChargeOnceTest, ::testing::Values("postgres", "mariadb", "sqlite"), name_of);
-INSTANTIATE_TEST_SUITE_P(Of, HeldUpTest, ::testing::Values("postgres", "mariadb", "sqlite"), name_of);
-INSTANTIATE_TEST_SUITE_P(Of, ChainTest, ::testing::Values("postgres", "mariadb", "sqlite"), name_of);
+INSTANTIATE_TEST_SUITE_P(Databases, ChargeOnceTest, ::testing::Values("postgres", "mariadb", "sqlite"), name_of);
+INSTANTIATE_TEST_SUITE_P(Databases, HeldUpTest, ::testing::Values("postgres", "mariadb", "sqlite"), name_of);
+INSTANTIATE_TEST_SUITE_P(Databases, ChainTest, ::testing::Values("postgres", "mariadb", "sqlite"), name_of);
 
 }  // namespace
 }  // namespace vow::poco

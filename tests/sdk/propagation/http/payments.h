@@ -1,4 +1,4 @@
-// A payment service: POST /pay with the number of an order takes ten coins and answers with a receipt.
+// A payment service. POST /pay with an order number debits 10 from the account and returns a receipt.
 #pragma once
 
 #include <atomic>
@@ -18,7 +18,7 @@ namespace vow::poco {
 
 class Payments {
  public:
-  // For each request that is worked on, the nth from 0: before the charge, and after it.
+  // Callbacks that run before and after each charge. `index` counts executed requests from 0.
   struct Hooks {
     std::function<void(int nth)> before = [](int) {};
     std::function<void(tx&)> after = [](tx&) {};

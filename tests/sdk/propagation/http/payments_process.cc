@@ -1,5 +1,5 @@
-// A payment service as a process of its own: `payments_process COORDINATOR KIND WHERE DATABASE`. It says its
-// port and serves until its input ends.
+// The payment service as a process: `payments_process COORDINATOR KIND ADDRESS DATABASE`. It prints its port
+// and serves until stdin is closed.
 #include <cstdio>
 
 #include "tests/sdk/propagation/http/payments.h"

@@ -1,4 +1,4 @@
-// Another instance of the payment service, in a process of its own (payments_process.cc).
+// Runs another instance of the payment service in a child process (payments_process.cc).
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ class PaymentsProcess {
     int input[2] = {-1, -1};
     int output[2] = {-1, -1};
     if (::pipe2(input, O_CLOEXEC) != 0 || ::pipe2(output, O_CLOEXEC) != 0)
-      throw std::runtime_error("no pipe");
+      throw std::runtime_error("cannot create a pipe");
     process_ = ::fork();
     if (process_ == 0) {
       ::dup2(input[0], 0);

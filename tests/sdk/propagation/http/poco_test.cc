@@ -1,4 +1,4 @@
-// A request within a transaction: what is sent, what is sent again, and what its failures mean.
+// Tests poco::send(): headers, retries and the classification of failures.
 #include <chrono>
 #include <future>
 #include <string>
@@ -28,7 +28,7 @@ using ::testing::StartsWith;
 
 class PocoSendTest : public TwoServices {
  protected:
-  // Answers with a status and a body, and does nothing.
+  // Returns a handler that only sends a fixed response.
   static HttpService::Handle just(HTTPResponse::HTTPStatus status, const std::string& body = {},
                                   const std::string& type = "text/plain") {
     return [=](HTTPServerRequest&, HTTPServerResponse& response) {
@@ -37,7 +37,7 @@ class PocoSendTest : public TwoServices {
       response.sendBuffer(body.data(), body.size());
     };
   }
-  // Of a transaction that calls such a service once.
+  // Runs a transaction that calls `handle` once, and returns the transaction's error.
   error error_of(const HttpService::Handle& handle) {
     const HttpService service(handle);
     const auto result =
@@ -56,21 +56,21 @@ class PocoSendTest : public TwoServices {
 TEST_F(PocoSendTest, BothServicesCommit) {
   const std::string receipt = shop_.run("order", [&](tx& in) { return order(in, service_.port()).body; });
   EXPECT_EQ(receipt, "receipt 1");
-  EXPECT_EQ(account_shelf_.stock("money"), -10) << "run() returns once it is done everywhere";
+  EXPECT_EQ(account_shelf_.stock("money"), -10) << "run() must wait for phase two of all branches";
   expect_orders(1);
 }
 
-TEST_F(PocoSendTest, BothRollBackIfTheCallerThrowsAfterwards) {
+TEST_F(PocoSendTest, RollsBackBothIfCallerThrows) {
   EXPECT_THROW(shop_.run("order",
                          [&](tx& in) {
                            (void)order(in, service_.port());
-                           throw std::logic_error("changed my mind");
+                           throw std::logic_error("application error");
                          }),
                std::logic_error);
   expect_orders(0);
 }
 
-TEST_F(PocoSendTest, ARequestKeepsItsHeadersAndItsBodyEachTimeItIsSent) {
+TEST_F(PocoSendTest, RetryKeepsHeadersAndBody) {
   std::vector<std::string> traces, contexts, bodies;
   const HttpService service([&](HTTPServerRequest& request, HTTPServerResponse& response) {
     traces.push_back(request.get("traceparent", ""));
@@ -85,17 +85,17 @@ TEST_F(PocoSendTest, ARequestKeepsItsHeadersAndItsBodyEachTimeItIsSent) {
   request.set("traceparent", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
   shop_.run("order", [&](tx& in) {
     HTTPClientSession payments("127.0.0.1", relay.port());
-    (void)send(in, payments, request, "ten coins");
+    (void)send(in, payments, request, "amount=10");
   });
   EXPECT_THAT(traces, AllOf(SizeIs(2), Each("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")));
   ASSERT_THAT(contexts, SizeIs(2));
   EXPECT_THAT(contexts[0], StartsWith("1."));
-  EXPECT_EQ(contexts[0], contexts[1]) << "it is the same call";
-  EXPECT_THAT(bodies, ElementsAre("ten coins", "ten coins"));
-  EXPECT_FALSE(request.has("vow-context")) << "the caller's request is left as it was";
+  EXPECT_EQ(contexts[0], contexts[1]) << "a retry must reuse the context";
+  EXPECT_THAT(bodies, ElementsAre("amount=10", "amount=10"));
+  EXPECT_FALSE(request.has("vow-context")) << "the caller's request must not be modified";
 }
 
-TEST_F(PocoSendTest, ARequestWhoseAnswerIsLostIsSentAgainAndDoneOnce) {
+TEST_F(PocoSendTest, RetriesLostResponseAndExecutesOnce) {
   for (const std::size_t arrives : {std::size_t{0}, std::size_t{20}}) {
     const Relay relay([&](int nth) -> Relay::Way {
       return {.port = service_.port(), .answer_bytes = nth == 0 ? arrives : 1U << 20};
@@ -109,7 +109,7 @@ TEST_F(PocoSendTest, ARequestWhoseAnswerIsLostIsSentAgainAndDoneOnce) {
   expect_orders(2);
 }
 
-TEST_F(PocoSendTest, AnAnswerThatEndsTooEarlyIsLost) {
+TEST_F(PocoSendTest, RetriesTruncatedResponse) {
   const std::string long_body(10'000, 'x');
   const HttpService service([&](HTTPServerRequest& request, HTTPServerResponse& response) {
     serve(payments_, "pay", request, response, [&](tx& in) { return (void)pay(in), long_body; });
@@ -122,7 +122,7 @@ TEST_F(PocoSendTest, AnAnswerThatEndsTooEarlyIsLost) {
   expect_orders(1);
 }
 
-TEST_F(PocoSendTest, AnAnswerThatStopsHalfwayIsLost) {
+TEST_F(PocoSendTest, RetriesStalledResponse) {
   const std::string long_body(10'000, 'x');
   const HttpService service([&](HTTPServerRequest& request, HTTPServerResponse& response) {
     serve(payments_, "pay", request, response, [&](tx& in) { return (void)pay(in), long_body; });
@@ -139,11 +139,11 @@ TEST_F(PocoSendTest, AnAnswerThatStopsHalfwayIsLost) {
       EXPECT_EQ(send(in, payments, post()).body, long_body);
     });
   }
-  EXPECT_EQ(relay.connections(), 2) << "the second one is used again";
+  EXPECT_EQ(relay.connections(), 2) << "the second connection must be reused";
   expect_orders(2);
 }
 
-TEST_F(PocoSendTest, AConnectionThatWasClosedMeanwhileIsMadeAgain) {
+TEST_F(PocoSendTest, ReconnectsAfterConnectionCloses) {
   Relay relay([&](int) -> Relay::Way { return {.port = service_.port()}; });
   HTTPClientSession payments("127.0.0.1", relay.port());
   payments.setKeepAlive(true);
@@ -162,7 +162,7 @@ TEST_F(PocoSendTest, AConnectionThatWasClosedMeanwhileIsMadeAgain) {
   expect_orders(3);
 }
 
-TEST_F(PocoSendTest, AnAnswerThatIsLostAgainAndAgainRollsBackEverywhere) {
+TEST_F(PocoSendTest, RollsBackIfEveryResponseIsLost) {
   const Relay relay([&](int) -> Relay::Way { return {.port = service_.port(), .answer_bytes = 0}; });
   const auto result =
       shop_.try_run("order", {.retry = retry::never()}, [&](tx& in) { (void)order(in, relay.port()); });
@@ -178,7 +178,7 @@ TEST_F(PocoSendTest, AnAnswerThatIsLostAgainAndAgainRollsBackEverywhere) {
   expect_orders(0);
 }
 
-TEST_F(PocoSendTest, NothingIsSentPastTheDeadline) {
+TEST_F(PocoSendTest, StopsRetryingAtDeadline) {
   std::promise<void> end;
   std::atomic<int> requests{0};
   const HttpService service([&, ended = end.get_future().share()](HTTPServerRequest&, HTTPServerResponse&) {
@@ -193,7 +193,7 @@ TEST_F(PocoSendTest, NothingIsSentPastTheDeadline) {
     } catch (...) {
       EXPECT_GE(std::chrono::steady_clock::now() + 200ms, in.deadline());
       EXPECT_LE(std::chrono::steady_clock::now(), in.deadline() + 10s);
-      EXPECT_EQ(silent.getTimeout(), Poco::Timespan(3'600, 0)) << "the session is left as it was";
+      EXPECT_EQ(silent.getTimeout(), Poco::Timespan(3'600, 0)) << "the timeout must be restored";
       throw;
     }
   });
@@ -203,7 +203,7 @@ TEST_F(PocoSendTest, NothingIsSentPastTheDeadline) {
   EXPECT_LE(requests, 2);
 }
 
-TEST_F(PocoSendTest, AServiceThatCannotBeReachedHasNotDoneIt) {
+TEST_F(PocoSendTest, RollsBackIfServiceIsUnreachable) {
   const auto result = shop_.try_run("order", {.retry = retry::never()},
                                     [&](tx& in) { (void)order(in, testing::free_port()); });
   ASSERT_FALSE(result.ok());
@@ -212,7 +212,7 @@ TEST_F(PocoSendTest, AServiceThatCannotBeReachedHasNotDoneIt) {
   expect_orders(0);
 }
 
-TEST_F(PocoSendTest, AStatusSaysWhetherAnotherAttemptMayEndBetter) {
+TEST_F(PocoSendTest, DerivesRetryabilityFromStatus) {
   const std::vector<std::pair<int, bool>> statuses{{409, true},  {429, true},  {502, true},  {503, true},
                                                    {504, true},  {400, false}, {402, false}, {404, false},
                                                    {422, false}, {500, false}, {302, false}};
@@ -226,7 +226,7 @@ TEST_F(PocoSendTest, AStatusSaysWhetherAnotherAttemptMayEndBetter) {
   expect_orders(0);
 }
 
-TEST_F(PocoSendTest, WhatTheServiceSaysCountsMoreThanItsStatus) {
+TEST_F(PocoSendTest, ErrorBodyOverridesStatus) {
   const error again = error_of(just(
       HTTPResponse::HTTP_INTERNAL_SERVER_ERROR,
       R"({"detail": "the disk was full", "code": "X-1", "remedy": "wait", "retryable": true})", problem_type));
@@ -238,20 +238,20 @@ TEST_F(PocoSendTest, WhatTheServiceSaysCountsMoreThanItsStatus) {
   EXPECT_TRUE(error_of(just(HTTPResponse::HTTP_SERVICE_UNAVAILABLE, "{nonsense", problem_type)).retryable());
 }
 
-TEST_F(PocoSendTest, AnAnswerThatSaysNothingOfBranchesIsRefused) {
+TEST_F(PocoSendTest, RejectsResponseWithoutBranches) {
   EXPECT_EQ(error_of(just(HTTPResponse::HTTP_OK, "done")).code(), "VOW-5009");
   expect_orders(0);
 }
 
-TEST_F(PocoSendTest, TheCallerCanLookAtTheAnswerThatRefused) {
-  const HttpService service(just(HTTPResponse::HTTP_PAYMENT_REQUIRED, "you have 3 coins"));
+TEST_F(PocoSendTest, ExposesErrorResponseToCaller) {
+  const HttpService service(just(HTTPResponse::HTTP_PAYMENT_REQUIRED, "the balance is 3"));
   EXPECT_THROW(shop_.run("order",
                          [&](tx& in) {
                            try {
                              (void)order(in, service.port());
                            } catch (const bad_status& why) {
                              EXPECT_EQ(why.status(), HTTPResponse::HTTP_PAYMENT_REQUIRED);
-                             EXPECT_EQ(why.got().body, "you have 3 coins");
+                             EXPECT_EQ(why.got().body, "the balance is 3");
                              throw;
                            }
                          }),

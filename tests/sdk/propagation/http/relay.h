@@ -1,5 +1,5 @@
-// What stands between a caller and a service: it passes bytes on, loses answers, and may lead each connection
-// to another instance of the service.
+// A TCP proxy for fault injection. It can drop responses and route each connection to a different service
+// instance.
 #pragma once
 
 #include <algorithm>
@@ -24,17 +24,18 @@ namespace vow::testing {
 
 class Relay {
  public:
-  // Of one connection.
+  // Behaviour of one connection.
   struct Way {
-    std::uint16_t port = 0;  // of the service
-    // That many bytes of answers arrive; then it is cut, or falls silent.
+    std::uint16_t port = 0;  // destination port
+    // Number of response bytes to deliver before the connection is closed or, with `hang`, goes silent.
     std::size_t answer_bytes = std::numeric_limits<std::size_t>::max();
     bool falls_silent = false;
   };
-  // For the nth connection, from 0.
+  // Returns the route for a connection. Connections are numbered from 0.
   using Choose = std::function<Way(int nth)>;
 
-  // For the connection from that port: a function that says whether its bytes are held back now, as in a partition.
+  // Given a caller's port, returns a predicate that is true while the connection is stalled, as in a
+  // partition.
   using Stalls = std::function<std::function<bool()>(std::uint16_t caller)>;
 
   explicit Relay(Choose choose, Stalls stalls = {})
@@ -52,15 +53,16 @@ class Relay {
   Relay& operator=(const Relay&) = delete;
 
   [[nodiscard]] std::uint16_t port() const { return socket_.address().port(); }
-  // Ends all connections that there are, and returns once they are ended.
+  // Closes all current connections and waits until they are closed.
   void cut() {
     const int made = connections_;
     ++cuts_;
     for (int ended = ended_; ended < made; ended = ended_) ended_.wait(ended);
   }
-  // So many have been made.
+  // Returns the number of accepted connections.
   [[nodiscard]] int connections() const { return connections_; }
-  // So many had an answer of the service, whether it arrived or not.
+  // Returns the number of connections on which the service responded, whether or not the response was
+  // delivered.
   [[nodiscard]] int answered() const { return answered_; }
 
  private:
@@ -99,14 +101,14 @@ class Relay {
       } while (!stopping_ && cuts == cuts_ &&
                pass_once(caller, service, answer_left, has_answer, way.falls_silent));
       service.close();
-    } catch (const Poco::Exception&) {  // one of the two has gone
+    } catch (const Poco::Exception&) {  // either side disconnected
     }
     caller.close();
     ++ended_;
     ended_.notify_all();
   }
 
-  // False: it is over.
+  // Forwards the available bytes. Returns false when the connection should be closed.
   bool pass_once(Socket& caller, Socket& service, std::size_t& answer_left, bool& has_answer,
                  bool falls_silent) {
     Poco::Net::Socket::SocketList readable{caller, service}, none, failed;

@@ -1,4 +1,4 @@
-// A request that is served: what its answer says, whatever the work throws.
+// Tests poco::serve(): the response to each result or exception of the handler.
 #include <functional>
 #include <future>
 #include <sstream>
@@ -22,7 +22,7 @@ using testing::HttpService;
 
 class PocoServeTest : public TwoServices {
  protected:
-  // The answer to a request within a transaction of the shop's, which is rolled back afterwards.
+  // Serves one request with `work` and returns the response. The shop's transaction is then rolled back.
   answer answer_if(std::function<std::string(tx&)> work) {
     work_ = std::move(work);
     answer got;
@@ -32,12 +32,12 @@ class PocoServeTest : public TwoServices {
     });
     return got;
   }
-  // Without the client's helper.
+  // Sends a request without using poco::send().
   answer raw(const headers& with) {
     HTTPClientSession session("127.0.0.1", service_.port());
     HTTPRequest request = post();
     for (const auto& [name, value] : with) request.set(name, value);
-    return detail::send_once(session, request, "ten coins");
+    return detail::send_once(session, request, "amount=10");
   }
   static std::function<std::string(tx&)> fails(const error& why) {
     return [why](tx&) -> std::string { throw why; };
@@ -54,7 +54,7 @@ class PocoServeTest : public TwoServices {
   }};
 };
 
-TEST_F(PocoServeTest, ARepeatedRequestGetsTheSameAnswer) {
+TEST_F(PocoServeTest, ReplaysResponseToRetry) {
   shop_.run("order", [&](tx& in) {
     call paying = in.call();
     const answer first = raw(paying.headers());
@@ -71,7 +71,7 @@ TEST_F(PocoServeTest, ARepeatedRequestGetsTheSameAnswer) {
   expect_orders(1);
 }
 
-TEST_F(PocoServeTest, WorkThatAnswersNothingIsServedToo) {
+TEST_F(PocoServeTest, SupportsHandlerWithoutBody) {
   const HttpService service([this](HTTPServerRequest& request, HTTPServerResponse& response) {
     serve(payments_, "pay", request, response, [&](tx& in) { (void)pay(in); });
   });
@@ -79,7 +79,7 @@ TEST_F(PocoServeTest, WorkThatAnswersNothingIsServedToo) {
   expect_orders(1);
 }
 
-TEST_F(PocoServeTest, ARequestWithoutContextIsAMistakeOfTheCaller) {
+TEST_F(PocoServeTest, RejectsMissingOrInvalidContext) {
   for (const headers& with : {headers{}, headers{{"vow-context", "nonsense"}}}) {
     const answer got = raw(with);
     EXPECT_EQ(got.response.getStatus(), HTTPResponse::HTTP_BAD_REQUEST);
@@ -88,10 +88,10 @@ TEST_F(PocoServeTest, ARequestWithoutContextIsAMistakeOfTheCaller) {
   EXPECT_EQ(payments_made_, 0);
 }
 
-TEST_F(PocoServeTest, AFailureIsToldTruthfully) {
+TEST_F(PocoServeTest, MapsErrorsToStatuses) {
   const error::facts again{
-      .code = "VOW-5213", .what = "another is at it", .hint = "wait", .xid = {}, .retryable = true};
-  const error::facts never{.code = "VOW-5999", .what = "it cannot be done", .hint = "mend it", .xid = {}};
+      .code = "VOW-5213", .what = "already in progress", .hint = "wait", .xid = {}, .retryable = true};
+  const error::facts never{.code = "VOW-5999", .what = "permanent failure", .hint = "fix it", .xid = {}};
   error::facts in_doubt = never;
   in_doubt.outcome = outcome::unknown;
   error::facts too_late = never;
@@ -109,7 +109,7 @@ TEST_F(PocoServeTest, AFailureIsToldTruthfully) {
       {fails<error>(never), 500, false},
       {fails<unavailable>(again), 503, true},
       {fails<error>(too_late), 409, false},
-      // Its caller will not commit without the answer, so the next attempt is safe.
+      // The caller cannot commit without a successful response, so a retry is safe.
       {fails<outcome_unknown>(in_doubt), 503, true},
   };
   for (const auto& [work, status, retryable] : failures) {
@@ -121,23 +121,23 @@ TEST_F(PocoServeTest, AFailureIsToldTruthfully) {
     const service::statement said = statement_in(got.response, got.body);
     EXPECT_EQ(said.retryable, retryable) << got.body;
     EXPECT_THAT(said.code, ::testing::StartsWith("VOW-5"));
-    EXPECT_THAT(said.hint, ::testing::AnyOf("wait", "mend it"));
+    EXPECT_THAT(said.hint, ::testing::AnyOf("wait", "fix it"));
   }
 }
 
-TEST_F(PocoServeTest, ARefusalIsRolledBackAndAnswersAsItSays) {
+TEST_F(PocoServeTest, HttpErrorRollsBackAndSetsStatus) {
   const answer got = answer_if([&](tx& in) -> std::string {
     (void)pay(in);
-    throw refusal(HTTPResponse::HTTP_PAYMENT_REQUIRED, "you have \"3\" coins");
+    throw refusal(HTTPResponse::HTTP_PAYMENT_REQUIRED, "the balance is \"3\"");
   });
   EXPECT_EQ(got.response.getStatus(), HTTPResponse::HTTP_PAYMENT_REQUIRED);
   const service::statement said = statement_in(got.response, got.body);
-  EXPECT_EQ(said.why, "402 Payment Required, you have \"3\" coins");
+  EXPECT_EQ(said.why, "402 Payment Required, the balance is \"3\"");
   EXPECT_FALSE(said.retryable);
   expect_orders(0);
 }
 
-// POCO's way of learning what handlers throw.
+// Captures the exception that POCO reports for a handler.
 class Heard : public Poco::ErrorHandler {
  public:
   Heard() : before_(Poco::ErrorHandler::set(this)) {}
@@ -150,7 +150,7 @@ class Heard : public Poco::ErrorHandler {
   Poco::ErrorHandler* before_;
 };
 
-TEST_F(PocoServeTest, WhatElseIsThrownIsAnsweredAndToldToPoco) {
+TEST_F(PocoServeTest, ReportsOtherExceptionsToPoco) {
   Heard heard;
   const answer got = answer_if([&](tx& in) -> std::string {
     (void)pay(in);
@@ -158,12 +158,12 @@ TEST_F(PocoServeTest, WhatElseIsThrownIsAnsweredAndToldToPoco) {
   });
   EXPECT_EQ(got.response.getStatus(), HTTPResponse::HTTP_INTERNAL_SERVER_ERROR);
   EXPECT_FALSE(got.response.has("vow-branches"));
-  EXPECT_THAT(got.body, ::testing::Not(HasSubstr("no such account"))) << "it may be nobody's business";
+  EXPECT_THAT(got.body, ::testing::Not(HasSubstr("no such account"))) << "internal errors must not leak";
   EXPECT_EQ(heard.what(), "no such account");
   expect_orders(0);
 }
 
-TEST_F(PocoServeTest, ADeadlockInTheServiceIsTriedAgain) {
+TEST_F(PocoServeTest, RetriesDeadlockInService) {
   work_ = [this](tx& in) {
     std::string receipt = pay(in);
     if (payments_made_ == 1) throw std::runtime_error("deadlock");
@@ -173,7 +173,7 @@ TEST_F(PocoServeTest, ADeadlockInTheServiceIsTriedAgain) {
   expect_orders(1);
 }
 
-TEST_F(PocoServeTest, ABodyThatIsNotReadDoesNotDisturbTheNextRequest) {
+TEST_F(PocoServeTest, UnreadBodyDoesNotBreakKeepAlive) {
   HTTPClientSession payments("127.0.0.1", service_.port());
   payments.setKeepAlive(true);
   const std::string larger_than_buffers(500'000, 'x');

@@ -1,4 +1,4 @@
-// Where a payment service keeps its money: a database of one of three kinds.
+// The payment service's database, on PostgreSQL, MariaDB or SQLite.
 #pragma once
 
 #include <memory>
@@ -14,13 +14,13 @@ namespace vow::poco {
 
 struct TillPlace {
   std::string kind;      // "postgres", "mariadb" or "sqlite"
-  std::string where;     // a connection string; MariaDB's socket; a file
-  std::string database;  // MariaDB's
+  std::string where;     // connection string, socket path or file path
+  std::string database;  // MariaDB database name
 };
 
-// Nothing in its tables keeps a charge from being made twice.
+// The schema deliberately has no constraint that would prevent a duplicate charge.
 inline constexpr const char* till_tables[] = {
-    "CREATE TABLE account (id INT PRIMARY KEY, coins INT NOT NULL)",
+    "CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL)",
     "INSERT INTO account VALUES (1, 1000)",
     "CREATE TABLE charge (id INT NOT NULL, order_no VARCHAR(40) NOT NULL, PRIMARY KEY (id))",
 };
@@ -29,7 +29,7 @@ class Till {
  public:
   virtual ~Till() = default;
   void charge(tx& in, const std::string& order_no) {
-    run(in, "UPDATE account SET coins = coins - 10 WHERE id = 1");
+    run(in, "UPDATE account SET balance = balance - 10 WHERE id = 1");
     run(in, "INSERT INTO charge SELECT count(*) + 1, '" + order_no + "' FROM charge");
   }
 

@@ -1,4 +1,4 @@
-// The database of a payment service, looked at from outside.
+// Creates a payment database and inspects it through plain connections.
 #pragma once
 
 #include <memory>
@@ -21,7 +21,7 @@ class TillSeen {
 
   [[nodiscard]] const TillPlace& place() const { return place_; }
   [[nodiscard]] int charges() { return std::stoi(ask("SELECT count(*) FROM charge")); }
-  [[nodiscard]] int coins() { return std::stoi(ask("SELECT coins FROM account")); }
+  [[nodiscard]] int coins() { return std::stoi(ask("SELECT balance FROM account")); }
 
  protected:
   void make_tables() {
@@ -88,7 +88,7 @@ class SqliteSeen final : public TillSeen {
     std::string first;
     const auto keep = [](void* into, int, char** values, char**) {
       *static_cast<std::string*>(into) = values[0] == nullptr ? "" : values[0];
-      return 1;  // no more rows
+      return 1;  // stop after the first row
     };
     const int result = sqlite3_exec(file, sql.c_str(), keep, &first, nullptr);
     EXPECT_THAT(result, ::testing::AnyOf(SQLITE_OK, SQLITE_ABORT)) << sqlite3_errmsg(file);

@@ -1,4 +1,4 @@
-// A shop and a payment service, each with a client and a database of its own; the shop pays over HTTP.
+// Fixture with a shop that calls a payment service over HTTP. Each has its own client and database.
 #pragma once
 
 #include <atomic>
@@ -20,17 +20,17 @@ class TwoServices : public sdk::World {
   static HTTPRequest post(const std::string& path = "/pay") {
     return {HTTPRequest::HTTP_POST, path, HTTPRequest::HTTP_1_1};
   }
-  // The service's work: takes money from the account.
+  // The payment service's handler: debits the account.
   std::string pay(tx& in) {
     ++payments_made_;
     accounts_.in(in).add("money", -10);
     return "receipt " + std::to_string(payments_made_);
   }
-  // The shop's transaction.
+  // Records an order and calls the payment service.
   answer order(tx& in, std::uint16_t port) {
     HTTPClientSession payments("127.0.0.1", port);
     orders_.in(in).add("order", 1);
-    return send(in, payments, post(), "ten coins");
+    return send(in, payments, post(), "amount=10");
   }
   void expect_orders(int times) {
     EXPECT_TRUE(eventually([&] { return order_shelf_.prepared() + account_shelf_.prepared() == 0; }));

@@ -1,4 +1,4 @@
-# As a user's build does: -r also generates from vow.thrift, for this version of Thrift.
+# As in an application's build, -r also generates code from vow.thrift with the installed Thrift compiler.
 set(out ${PROJECT_BINARY_DIR}/generated/tests/payments)
 set(sources ${out}/Payments.cpp ${out}/payments_types.cpp ${out}/vow_types.cpp)
 add_custom_command(

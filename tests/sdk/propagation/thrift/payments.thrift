@@ -1,11 +1,11 @@
-// What a service's own interface looks like that takes part in transactions.
+// An example interface of a service that takes part in transactions.
 include "vow.thrift"
 
 namespace cpp payments
 
 struct PayRequest {
   1: required vow.Context vow
-  2: i64 coins
+  2: i64 amount
 }
 
 struct PayAnswer {
@@ -19,6 +19,6 @@ exception NoSuchAccount {
 
 service Payments {
   PayAnswer pay(1: PayRequest request) throws (1: vow.CallFailed failure, 2: NoSuchAccount no_account)
-  // Of a shape of its own, so callers carry the transaction by hand.
+  // Has an extra argument, so callers must propagate the transaction manually.
   PayAnswer pay_from(1: PayRequest request, 2: string account) throws (1: vow.CallFailed failure)
 }

@@ -1,4 +1,4 @@
-// A transaction that travels by Thrift: a shop calls the payment service, over real sockets.
+// Tests transaction propagation over Thrift: a shop calls a payment service through real sockets.
 #include "vow/thrift.h"
 
 #include <atomic>
@@ -37,7 +37,7 @@ using ::testing::AllOf;
 using ::testing::HasSubstr;
 using testing::Relay;
 
-// Listens until it is destroyed.
+// A Thrift server that listens until it is destroyed.
 class Server {
  public:
   explicit Server(const std::shared_ptr<payments::PaymentsIf>& handler)
@@ -86,7 +86,7 @@ class ThriftTest : public sdk::World {
     ThriftTest& of_;
   };
 
-  // The service's work: takes money from the account.
+  // The payment service's handler: debits the account.
   void pay(tx& in, PayAnswer& answer) {
     ++payments_made_;
     accounts_.in(in).add("money", -10);
@@ -96,12 +96,12 @@ class ThriftTest : public sdk::World {
     return PaymentsClient(std::make_shared<TBinaryProtocol>(
         std::make_shared<TFramedTransport>(std::make_shared<TSocket>("127.0.0.1", port))));
   }
-  // The shop's transaction.
+  // Records an order and calls the payment service.
   PayAnswer order(tx& in, PaymentsClient& payments, const call_options& how = {}) {
     orders_.in(in).add("order", 1);
     return call(in, payments, &PaymentsClient::pay, PayRequest(), how);
   }
-  // Of a transaction that does it once.
+  // Runs one order without transaction retries and returns its error.
   error error_of_order(std::uint16_t port, const call_options& how = {}) {
     const auto result = shop_.try_run("order", {.retry = retry::never()}, [&](tx& in) {
       PaymentsClient payments = client_at(port);
@@ -131,12 +131,12 @@ class ThriftTest : public sdk::World {
 TEST_F(ThriftTest, BothServicesCommit) {
   PaymentsClient payments = client_at(server_.port());
   EXPECT_EQ(shop_.run("order", [&](tx& in) { return order(in, payments).receipt; }), "receipt 1");
-  EXPECT_EQ(account_shelf_.stock("money"), -10) << "run() returns once it is done everywhere";
+  EXPECT_EQ(account_shelf_.stock("money"), -10) << "run() must wait for phase two of all branches";
   EXPECT_EQ(shop_.run("order", [&](tx& in) { return order(in, payments).receipt; }), "receipt 2");
   expect_orders(2);
 }
 
-TEST_F(ThriftTest, ARequestWhoseAnswerIsLostIsSentAgainAndDoneOnce) {
+TEST_F(ThriftTest, RetriesLostResponseAndExecutesOnce) {
   for (const std::size_t arrives : {std::size_t{0}, std::size_t{20}}) {
     const Relay relay([&](int nth) -> Relay::Way {
       return {.port = server_.port(), .answer_bytes = nth == 0 ? arrives : 1U << 20};
@@ -151,7 +151,7 @@ TEST_F(ThriftTest, ARequestWhoseAnswerIsLostIsSentAgainAndDoneOnce) {
   expect_orders(2);
 }
 
-TEST_F(ThriftTest, AnAnswerThatStopsHalfwayIsLost) {
+TEST_F(ThriftTest, RetriesStalledResponse) {
   const Relay relay([&](int nth) -> Relay::Way {
     return {.port = server_.port(), .answer_bytes = nth == 0 ? 20U : 1U << 20, .falls_silent = true};
   });
@@ -163,7 +163,7 @@ TEST_F(ThriftTest, AnAnswerThatStopsHalfwayIsLost) {
   expect_orders(1);
 }
 
-TEST_F(ThriftTest, AConnectionThatWasClosedMeanwhileIsMadeAgain) {
+TEST_F(ThriftTest, ReconnectsAfterConnectionCloses) {
   Relay relay([&](int) -> Relay::Way { return {.port = server_.port()}; });
   PaymentsClient payments = client_at(relay.port());
   shop_.run("order", [&](tx& in) { (void)order(in, payments); });
@@ -173,7 +173,7 @@ TEST_F(ThriftTest, AConnectionThatWasClosedMeanwhileIsMadeAgain) {
   expect_orders(2);
 }
 
-TEST_F(ThriftTest, AnAnswerThatIsLostAgainAndAgainRollsBackEverywhere) {
+TEST_F(ThriftTest, RollsBackIfEveryResponseIsLost) {
   const Relay relay([&](int) -> Relay::Way { return {.port = server_.port(), .answer_bytes = 0}; });
   const error why = error_of_order(relay.port());
   EXPECT_EQ(why.code(), "VOW-5021");
@@ -184,7 +184,7 @@ TEST_F(ThriftTest, AnAnswerThatIsLostAgainAndAgainRollsBackEverywhere) {
   expect_orders(0);
 }
 
-TEST_F(ThriftTest, NothingIsSentPastTheDeadline) {
+TEST_F(ThriftTest, StopsRetryingAtDeadline) {
   const Relay silent(
       [&](int) -> Relay::Way { return {.port = server_.port(), .answer_bytes = 0, .falls_silent = true}; });
   const auto result = shop_.try_run("order", {.timeout = 3s, .retry = retry::never()}, [&](tx& in) {
@@ -203,7 +203,7 @@ TEST_F(ThriftTest, NothingIsSentPastTheDeadline) {
   expect_orders(0);
 }
 
-TEST_F(ThriftTest, AFailureThatMayEndBetterIsTriedAgain) {
+TEST_F(ThriftTest, RetriesTransientFailure) {
   work_ = [this](tx& in, PayAnswer& answer) {
     pay(in, answer);
     if (payments_made_ == 1) throw std::runtime_error("deadlock");
@@ -213,19 +213,19 @@ TEST_F(ThriftTest, AFailureThatMayEndBetterIsTriedAgain) {
   expect_orders(1);
 }
 
-TEST_F(ThriftTest, AFailureIsToldInTheServicesWords) {
+TEST_F(ThriftTest, PropagatesServiceError) {
   work_ = [](tx&, PayAnswer&) {
-    throw rolled_back({.code = "VOW-5999", .what = "the till is shut", .hint = "come tomorrow", .xid = {}});
+    throw rolled_back({.code = "VOW-5999", .what = "the store is closed", .hint = "come tomorrow", .xid = {}});
   };
   const error why = error_of_order(server_.port());
   EXPECT_EQ(why.code(), "VOW-5020");
   EXPECT_EQ(why.hint(), "come tomorrow");
   EXPECT_FALSE(why.retryable());
-  EXPECT_THAT(why.what(), AllOf(HasSubstr("VOW-5999"), HasSubstr("the till is shut")));
+  EXPECT_THAT(why.what(), AllOf(HasSubstr("VOW-5999"), HasSubstr("the store is closed")));
   expect_orders(0);
 }
 
-TEST_F(ThriftTest, WhatTheServiceDoesNotDeclareIsAFailureToo) {
+TEST_F(ThriftTest, UndeclaredExceptionFailsCall) {
   work_ = [this](tx& in, PayAnswer& answer) {
     pay(in, answer);
     throw std::runtime_error("no ink");
@@ -237,7 +237,7 @@ TEST_F(ThriftTest, WhatTheServiceDoesNotDeclareIsAFailureToo) {
   expect_orders(0);
 }
 
-TEST_F(ThriftTest, AnExceptionOfTheInterfaceReachesTheCaller) {
+TEST_F(ThriftTest, DeclaredExceptionReachesCaller) {
   work_ = [this](tx& in, PayAnswer& answer) {
     pay(in, answer);
     payments::NoSuchAccount none;
@@ -249,7 +249,7 @@ TEST_F(ThriftTest, AnExceptionOfTheInterfaceReachesTheCaller) {
   expect_orders(0);
 }
 
-TEST_F(ThriftTest, ACallOfAnotherShapeIsCarriedByHand) {
+TEST_F(ThriftTest, SupportsManualPropagation) {
   PaymentsClient payments = client_at(server_.port());
   payments.getInputProtocol()->getTransport()->open();
   shop_.run("order", [&](tx& in) {
@@ -264,13 +264,13 @@ TEST_F(ThriftTest, ACallOfAnotherShapeIsCarriedByHand) {
   expect_orders(1);
 }
 
-TEST_F(ThriftTest, ARequestWithoutContextIsRefused) {
+TEST_F(ThriftTest, RejectsMissingContext) {
   PaymentsClient payments = client_at(server_.port());
   payments.getInputProtocol()->getTransport()->open();
   PayAnswer answer;
   try {
     payments.pay(answer, PayRequest());
-    FAIL() << "it was served";
+    FAIL() << "the request was not rejected";
   } catch (const CallFailed& why) {
     EXPECT_EQ(why.code, "VOW-5008");
     EXPECT_FALSE(why.retryable);
