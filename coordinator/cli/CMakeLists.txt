@@ -23,7 +23,7 @@ vow_library(cli
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
 vow_compile_in_large_units(vow_cli)
 if(VOW_SANITIZED)
-  target_compile_options(vow_cli PRIVATE -O0) # it takes far longer to optimize than its tests run
+  target_compile_options(vow_cli PRIVATE -O0) # optimizing takes far longer than running the tests
 endif()
 target_compile_definitions(vow_cli PRIVATE VOW_VERSION="${PROJECT_VERSION}")
 

@@ -13,10 +13,10 @@ namespace vow::cli {
 namespace {
 
 const char* const about_vow =
-    "Vow: transactions over several databases that commit everywhere or nowhere.\n"
+    "Vow is a distributed transaction coordinator.\n"
     "Exit status: 0 ok, 1 error, 2 degraded, 3 outcome unknown.";
 
-// "vow tx list", as far as it was understood.
+// Returns the innermost parsed subcommand and sets `name` to its path, such as "vow tx list".
 const CLI::App* deepest_of(const CLI::App& app, std::string& name) {
   const CLI::App* deepest = &app;
   name = "vow";
@@ -47,10 +47,10 @@ Complaint not_understood(const CLI::App& app, const CLI::ParseError& error) {
   const auto left = app.remaining(/*recurse=*/true);
   const std::string help = fmt::format("See `{} --help`.", name);
   if (left.empty()) {
-    // CLI11's own message for a missing verb is longer than the list of verbs.
+    // CLI11's own message for a missing subcommand does not list the choices.
     const auto verbs = names_in(*deepest, false);
     if (!verbs.empty())
-      return {"no verb is given", name, "", fmt::format("There are: {}. {}", fmt::join(verbs, ", "), help),
+      return {"missing subcommand", name, "", fmt::format("Available subcommands: {}. {}", fmt::join(verbs, ", "), help),
               "VOW-4005"};
     return {error.what(), name, "", help, "VOW-4005"};
   }
@@ -58,39 +58,40 @@ Complaint not_understood(const CLI::App& app, const CLI::ParseError& error) {
   const auto meant =
       vow::nearest(left.front().substr(0, left.front().find('=')), names_in(*deepest, is_flag));
   const bool is_safe = meant && (is_flag || !is_admin_action(*deepest->get_subcommand(*meant)));
-  return {fmt::format("'{}' is not understood", left.front()), name, "",
+  return {fmt::format("unrecognized argument '{}'", left.front()), name, "",
           is_safe ? fmt::format("Did you mean {}? {}", *meant, help) : help, "VOW-4005"};
 }
 
-// Subcommands pass the flags that they do not know to `app`, so these may stand anywhere. Returns --output.
+// Adds the global flags and returns --output. Subcommands pass unknown flags up to `app`, so global flags are
+// accepted in any position.
 const CLI::Option* add_global_flags(CLI::App& app, Context& context) {
   app.fallthrough();
-  app.set_help_flag("-h,--help", "shows this");
-  app.set_version_flag("--version", "", "shows the version");
+  app.set_help_flag("-h,--help", "Show help");
+  app.set_version_flag("--version", "", "Show the version");
   app.add_option(
          "--endpoints", context.endpoints,
-         "nodes of the cluster, separated by commas: HOST, HOST:PORT, http://HOST:PORT or vow://HOST:PORT "
-         "(else VOW_ENDPOINTS, else 127.0.0.1)")
+         "Comma-separated node addresses: HOST, HOST:PORT, http://HOST:PORT or vow://HOST:PORT "
+         "(default: VOW_ENDPOINTS or 127.0.0.1)")
       ->option_text("LIST");
-  return app.add_option("-o,--output", "table or json")
+  return app.add_option("-o,--output", "Output format: table or json (default: table)")
       ->option_text("FORMAT")
       ->take_last()
       ->check([](const std::string& format) {
         return format == "table" || format == "json"
                    ? ""
-                   : fmt::format("it must be table or json, not '{}'", format);
+                   : fmt::format("must be table or json, not '{}'", format);
       });
 }
 
 void add_help(CLI::App& app, Context& context, const ServeFunction& serve) {
   const auto topic = std::make_shared<std::vector<std::string>>();
-  CLI::App* help = add_verb(app, context, "help", "Shows the help of a subcommand", "vow help tx list",
+  CLI::App* help = add_verb(app, context, "help", "Show help for a subcommand", "vow help tx list",
                             [&context, &serve, topic] {
                               topic->emplace_back("--help");
                               Context nested = context;  // `run` replaces `chosen`, which is this function
                               return run(*topic, nested, serve);
                             });
-  help->add_option("subcommand", *topic, "none: lists all subcommands")->option_text("SUBCOMMAND...");
+  help->add_option("subcommand", *topic, "Subcommand to describe; omit to list all")->option_text("SUBCOMMAND...");
 }
 
 void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve) {
@@ -114,7 +115,7 @@ void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve
 
 // Sets `context.chosen`, or throws CommandFailed.
 void parse_arguments(CLI::App& app, std::vector<std::string> arguments, Context& context) {
-  // CLI11 must not see another program's arguments: it would take `[ -f x ]` for a list.
+  // Hide the arguments of `lock run`'s command from CLI11, which would parse `[ -f x ]` as a list.
   const auto dashes = std::ranges::find(arguments, "--");
   const auto lock = std::find(arguments.begin(), dashes, "lock");
   if (dashes != arguments.end() && std::find(lock, dashes, "run") != dashes) {
@@ -147,7 +148,7 @@ void parse_arguments(CLI::App& app, std::vector<std::string> arguments, Context&
 Exit run(std::vector<std::string> arguments, Context& context, const ServeFunction& serve) {
   CLI::App app(about_vow, "vow");
   app.require_subcommand(1);
-  app.footer("`vow help SUBCOMMAND` shows a subcommand's flags and an example.");
+  app.footer("Run `vow help SUBCOMMAND` for flags and examples.");
   app.get_formatter()->column_width(34);
   const CLI::Option* output = add_global_flags(app, context);
   add_subcommands(app, context, serve);

@@ -1,4 +1,4 @@
-// The whole command line: understands it, runs the verb, and says what went wrong.
+// Entry point of the command line: parses arguments, runs the subcommand and reports errors.
 #pragma once
 
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace vow::cli {
 
-// `arguments` without the program's name.
+// Returns the exit status. `arguments` excludes the program name.
 [[nodiscard]] Exit run(std::vector<std::string> arguments, Context& context, const ServeFunction& serve);
 
 }  // namespace vow::cli

@@ -14,7 +14,7 @@ std::string configuration_reference() {
     const std::string_view own = key.name.substr(0, key.name.find('.'));
     if (own != section) {
       section = own;
-      page += fmt::format("\n### {}\n\n| key | default | what may be given | meaning |\n|---|---|---|---|\n",
+      page += fmt::format("\n### {}\n\n| Key | Default | Allowed values | Description |\n|---|---|---|---|\n",
                           own);
     }
     const std::string fallback = key.fallback.empty() ? "" : fmt::format("`{}`", key.fallback);
@@ -31,7 +31,7 @@ std::string errors_reference() {
       chapter = each.chapter;
       page += fmt::format("\n## {}\n", chapter);
     }
-    page += fmt::format("\n### {} {}\n\n{}\n\n**Why.** {}\n\n**What to do.** {}\n", each.code, each.name,
+    page += fmt::format("\n### {} {}\n\n{}\n\n**Cause.** {}\n\n**Remedy.** {}\n", each.code, each.name,
                         each.meaning, each.why, each.advice());
   }
   return page;

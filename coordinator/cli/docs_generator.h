@@ -1,5 +1,5 @@
-// The parts of docs/configuration.md and docs/errors.md that are made from the code. A test compares the
-// pages with them.
+// Generates the reference sections of docs/configuration.md and docs/errors.md. A test checks that the pages
+// are up to date.
 #pragma once
 
 #include <string>

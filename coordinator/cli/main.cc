@@ -1,4 +1,4 @@
-// The program `vow`.
+// The `vow` binary.
 #include <iostream>
 
 #include <unistd.h>

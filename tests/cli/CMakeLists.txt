@@ -22,13 +22,13 @@ vow_test(cli
   DEPENDS cli discovery test_support
   LABELS asan)
 
-# Against a cell in the same process.
-vow_test(cli_cell
+# Tests against an in-process cluster.
+vow_test(cli_cluster
   SOURCES client/endpoints_test.cc commands/audit_test.cc commands/history_test.cc
     inspect/orphans_test.cc inspect/outcome_query_test.cc
   DEPENDS cli in_process_cluster)
 
-# And against real servers.
+# Tests against real database servers.
 vow_test(cli_servers
   SOURCES commands/audit_servers_test.cc commands/doctor_servers_test.cc
   DEPENDS cli in_process_cluster postgres_server mysql_server
@@ -43,6 +43,6 @@ if(NOT VOW_SANITIZED)
            WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   add_test(NAME copied_disk COMMAND tests/cli/copied_disk_test $<TARGET_FILE:vow>
            WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-  # Both run `./dev cluster`, which has its ports.
-  set_tests_properties(copied_disk dev_cluster PROPERTIES LABELS slow RESOURCE_LOCK ports_of_dev_cluster)
+  # Both run `./dev cluster`, which uses fixed ports.
+  set_tests_properties(copied_disk dev_cluster PROPERTIES LABELS slow RESOURCE_LOCK dev_cluster_ports)
 endif()

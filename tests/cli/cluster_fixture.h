@@ -1,4 +1,4 @@
-// A cell of one node in this process, whose transactions a test decides by hand.
+// An in-process, single-node cluster whose transactions the test decides.
 #pragma once
 
 #include <string>
@@ -29,13 +29,13 @@ class CellOfTests {
     EXPECT_TRUE(begun.ok());
     return begun->xid;
   }
-  // Of a new transaction.
+  // Returns a preparation in a new transaction.
   [[nodiscard]] preparation preparing(const std::string& branch = "a") { return {begin(), branch, ++nonce_}; }
   [[nodiscard]] preparation beside(const preparation& other, const std::string& branch) {
     return {other.xid, branch, ++nonce_};
   }
 
-  // Nobody serves the resource, so nobody is told.
+  // Votes and commits. No process serves the resource, so no command is delivered.
   void commit(const std::vector<preparation>& all) {
     wire::Commit commit;
     commit.xid = all.at(0).xid;
@@ -44,7 +44,7 @@ class CellOfTests {
       vote.xid = each.xid;
       vote.branch = each.branch;
       vote.nonce = static_cast<std::int64_t>(each.nonce);
-      vote.resource = "nobodys";
+      vote.resource = "unserved";
       vote.ballot = wire::Ballot::prepared;
       EXPECT_EQ(client_.vote(vote, call_max)->verdict, wire::Verdict::taken);
       wire::Preparation& named = commit.preparations.emplace_back();
@@ -58,7 +58,7 @@ class CellOfTests {
     rollback.xid = one.xid;
     EXPECT_EQ(client_.rollback(rollback, call_max)->verdict, wire::Verdict::rolled_back);
   }
-  // As another cell would have begun it, so long ago.
+  // Returns a preparation whose transaction another cluster began `age_ms` ago.
   [[nodiscard]] static preparation of_cell(std::uint32_t cell, std::uint64_t begun_ago_ms = 600'000) {
     static std::uint32_t sequence = 0;
     txn::Xid xid;
@@ -83,7 +83,7 @@ class CellOfTests {
   std::uint64_t nonce_ = 100;
 };
 
-// One for all tests of the program.
+// Returns the cluster shared by all tests in the binary.
 inline CellOfTests& shared_cell() {
   static CellOfTests cell;
   return cell;

@@ -1,4 +1,4 @@
-// What can be typed, and what is said of what cannot.
+// Argument parsing, help and usage errors.
 #include <fstream>
 
 #include <gmock/gmock.h>
@@ -19,7 +19,7 @@ using ::testing::SizeIs;
 using ::testing::StartsWith;
 using vow::testing::TemporaryDirectory;
 
-TEST(CommandLine, EveryVerbHasHelpWithAnExample) {
+TEST(CommandLine, EverySubcommandHasHelpWithExample) {
   const std::vector<std::vector<std::string>> verbs{{"serve"},
                                                     {"tx", "list"},
                                                     {"tx", "show"},
@@ -53,12 +53,12 @@ TEST(CommandLine, EveryVerbHasHelpWithAnExample) {
   }
 }
 
-TEST(CommandLine, HelpListsTheVerbs) {
+TEST(CommandLine, HelpListsSubcommands) {
   EXPECT_THAT(vow_says({"--help"}).out, AllOf(HasSubstr("participants"), HasSubstr("Exit status: 0 ok")));
   EXPECT_THAT(vow_says({"tx", "--help"}).out, HasSubstr("resolve"));
 }
 
-TEST(CommandLine, WhatIsMisspeltIsSuggested) {
+TEST(CommandLine, SuggestsCorrectionForTypo) {
   EXPECT_THAT(vow_says({"clutser"}).err, AllOf(HasSubstr("'clutser'"), HasSubstr("Did you mean cluster?")));
   EXPECT_THAT(vow_says({"tx", "lst"}).err, HasSubstr("Did you mean list?"));
   EXPECT_THAT(vow_says({"tx", "list", "--stat=x"}).err, HasSubstr("Did you mean --state?"));
@@ -82,7 +82,7 @@ TEST(CommandLine, HelpAndVersionHaveBothSpellings) {
   EXPECT_THAT(vow_says({"help", "clutser"}).err, HasSubstr("Did you mean cluster?"));
 }
 
-TEST(CommandLine, GlobalFlagsMayStandAnywhere) {
+TEST(CommandLine, AcceptsGlobalFlagsAnywhere) {
   const std::vector<std::vector<std::string>> lines{
       {"-o", "json", "--endpoints", "a:b", "tx", "list"},
       {"tx", "--output=json", "--endpoints=a:b", "list"},
@@ -107,8 +107,8 @@ TEST(CommandLine, UsageErrorsAreJsonOnRequest) {
   }
 }
 
-TEST(CommandLine, WhatIsMissingIsNamed) {
-  EXPECT_THAT(vow_says({}).err, HasSubstr("There are: serve, tx"));
+TEST(CommandLine, ReportsMissingAndInvalidArguments) {
+  EXPECT_THAT(vow_says({}).err, HasSubstr("Available subcommands: serve, tx"));
   EXPECT_THAT(vow_says({"tx", "show"}).err, HasSubstr("xid is required"));
   EXPECT_THAT(vow_says({"version", "-o", "xml"}).err, HasSubstr("table or json, not 'xml'"));
   EXPECT_THAT(vow_says({"tx", "list", "--endpoints", "no where"}).err,
@@ -117,25 +117,25 @@ TEST(CommandLine, WhatIsMissingIsNamed) {
               AllOf(HasSubstr("'a:b'"), HasSubstr("(VOW_ENDPOINTS)")));
 }
 
-TEST(CommandLine, ErrorsGoToStandardErrorAlone) {
+TEST(CommandLine, WritesErrorsOnlyToStderr) {
   const Said said = vow_says({"explain", "VOW-9999"});
   EXPECT_THAT(said.out, IsEmpty());
-  EXPECT_THAT(said.err, StartsWith("vow: there is no code 'VOW-9999'"));
+  EXPECT_THAT(said.err, StartsWith("vow: unknown error code 'VOW-9999'"));
   EXPECT_EQ(said.exit, Exit::error);
 }
 
-TEST(Explain, IsForPeopleOrForPrograms) {
+TEST(Explain, PrintsTextOrJson) {
   EXPECT_THAT(vow_says({"explain", "VOW-2103"}).out,
-              AllOf(StartsWith("VOW-2103 vote_refused\n"), HasSubstr("Why: "), HasSubstr("What to do: ")));
+              AllOf(StartsWith("VOW-2103 vote_refused\n"), HasSubstr("Cause: "), HasSubstr("Remedy: ")));
   EXPECT_THAT(vow_says({"explain", "2103", "-o", "json"}).out, HasSubstr("\"code\": \"VOW-2103\""));
   EXPECT_THAT(vow_says({"explain"}).out, AllOf(HasSubstr("VOW-1001"), HasSubstr("VOW-4001")));
 }
 
-TEST(Version, IsTheProjects) {
-  EXPECT_THAT(vow_says({"version"}).out, ::testing::MatchesRegex("vow [0-9.]+, records of version [0-9]+\n"));
+TEST(Version, PrintsProjectVersion) {
+  EXPECT_THAT(vow_says({"version"}).out, ::testing::MatchesRegex("vow [0-9.]+, record version [0-9]+\n"));
 }
 
-TEST(Colour, IsUsedOnlyWhereAsked) {
+TEST(Color, IsUsedOnlyWhenEnabled) {
   EXPECT_THAT(vow_says({"explain"}, {}, true).out, HasSubstr("\x1b["));
   EXPECT_THAT(vow_says({"explain"}, {}, false).out, Not(HasSubstr("\x1b[")));
 }
@@ -151,11 +151,11 @@ class Serve : public ::testing::Test {
   TemporaryDirectory directory_;
 };
 
-TEST_F(Serve, TakesFlagOverVariableOverFile) {
+TEST_F(Serve, FlagOverridesVariableOverridesFile) {
   const std::string path =
       file("node.data = '/data'\nclient.threads = 3\nhttp.connections_max = 50\nraft.tick = '20ms'\n");
   const Said said = vow_says({"serve", "--config", path, "--client.threads", "7"},
-                             {{"VOW_CLIENT_THREADS", "6"}, {"VOW_HTTP_CONNECTIONS_MAX", "60"}});
+                             {{"VOW_CLIENT_THREADS", "6"}, {"VOW_HTTP_MAX_CONNECTIONS", "60"}});
   ASSERT_THAT(said.served, SizeIs(1)) << said.err;
   EXPECT_EQ(said.served[0].client.threads, 7u);
   EXPECT_EQ(said.served[0].http.connections_max, 60u);
@@ -163,7 +163,7 @@ TEST_F(Serve, TakesFlagOverVariableOverFile) {
   EXPECT_FALSE(said.served[0].dev);
 }
 
-TEST_F(Serve, FindsItsFileByAVariableToo) {
+TEST_F(Serve, ReadsConfigPathFromEnvironment) {
   const Said said = vow_says({"serve"}, {{"VOW_CONFIG", file("node.data = '/data'\n")}});
   ASSERT_THAT(said.served, SizeIs(1)) << said.err;
   EXPECT_EQ(said.served[0].node.data, "/data");
@@ -175,22 +175,24 @@ TEST_F(Serve, DoesNotStartWithoutADataDirectory) {
   EXPECT_THAT(said.err, AllOf(HasSubstr("node.data is not set"), HasSubstr("VOW-1005")));
 }
 
-TEST_F(Serve, ForDevelopersKeepsItsDataHere) {
+TEST_F(Serve, DevModeUsesLocalDataDirectory) {
   ASSERT_THAT(vow_says({"serve", "--dev"}).served, SizeIs(1));
   EXPECT_EQ(vow_says({"serve", "--dev"}).served[0].node.data, ".vow-dev");
   EXPECT_TRUE(vow_says({"serve", "--dev"}).served[0].dev);
   EXPECT_EQ(vow_says({"serve", "--dev", "--node.data", "/data"}).served[0].node.data, "/data");
 }
 
-TEST_F(Serve, GivesResourcesTheirPolicies) {
+TEST_F(Serve, SetsDeliveryPolicies) {
   const Said said =
-      vow_says({"serve", "--dev", "--delivery.policy", "random", "--delivery.policy", "a-db=weighted"});
+      vow_says({"serve", "--dev", "--delivery.default_policy", "random", "--delivery.policy", "a-db=weighted"});
   ASSERT_THAT(said.served, SizeIs(1)) << said.err;
   EXPECT_EQ(said.served[0].delivery.policy, "random");
   EXPECT_EQ(said.served[0].delivery.policy_of.at("a-db"), "weighted");
+  EXPECT_THAT(vow_says({"serve", "--dev", "--delivery.policy", "random"}).err,
+              HasSubstr("expected RESOURCE=POLICY"));
 }
 
-TEST_F(Serve, SaysAllThatIsWrongWithItsConfiguration) {
+TEST_F(Serve, ReportsAllConfigurationErrors) {
   const std::string path = file("node.data = '/data'\nclient.thread = 3\nnonsense = 1.5\n");
   const Said said = vow_says({"serve", "--config", path, "--raft.tick", "50"}, {{"VOW_LOG_LEVEL", "loud"}});
   EXPECT_THAT(said.served, IsEmpty());
@@ -200,11 +202,11 @@ TEST_F(Serve, SaysAllThatIsWrongWithItsConfiguration) {
                     HasSubstr("(VOW_LOG_LEVEL)"), HasSubstr("(--raft.tick)")));
 }
 
-TEST_F(Serve, NamesAFileThatIsNotThere) {
+TEST_F(Serve, ReportsMissingConfigFile) {
   EXPECT_THAT(vow_says({"serve", "--config", "/no/such.toml"}).err, HasSubstr("/no/such.toml"));
 }
 
-TEST_F(Serve, ConfigPrintShowsWhatItWouldTake) {
+TEST_F(Serve, ConfigPrintShowsEffectiveValues) {
   const std::string path = file("client.threads = 3\n");
   const Said said =
       vow_says({"config", "print", "--origin", "--config", path, "--http.connections_max", "90"});
@@ -216,7 +218,7 @@ TEST_F(Serve, ConfigPrintShowsWhatItWouldTake) {
   EXPECT_THAT(vow_says({"config", "print", "-o", "json"}).out, HasSubstr("\"origin\": \"default\""));
 }
 
-TEST_F(Serve, ConfigPrintLoadsAgain) {
+TEST_F(Serve, ConfigPrintRoundTrips) {
   std::vector<std::string> arguments{"config",
                                      "print",
                                      "--node.data",
@@ -242,13 +244,13 @@ TEST_F(Serve, IgnoresTheEndpointsVariable) {
 TEST_F(Serve, ConfigValidateStartsNothing) {
   const Said good = vow_says({"config", "validate", file("client.threads = 3\n")});
   EXPECT_EQ(good.exit, Exit::ok);
-  EXPECT_THAT(good.out, HasSubstr("1 settings, all allowed"));
+  EXPECT_THAT(good.out, HasSubstr("is valid (settings: 1)"));
   const Said bad = vow_says({"config", "validate", file("client.threads = 300\n")});
   EXPECT_EQ(bad.exit, Exit::error);
   EXPECT_THAT(bad.err, HasSubstr("1 to 64"));
 }
 
-TEST(Completion, KnowsVerbsAndFlags) {
+TEST(Completion, ListsSubcommandsAndFlags) {
   const std::string script = vow_says({"completion", "bash"}).out;
   EXPECT_THAT(script,
               AllOf(HasSubstr("'tx') words='list show watch retry rollback resolve"),

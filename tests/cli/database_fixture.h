@@ -1,4 +1,4 @@
-// Real servers for tests of the command line, each with a database of the test's own; and one cell.
+// Real database servers for command-line tests, with a fresh database per test.
 #pragma once
 
 #include <functional>
@@ -41,7 +41,7 @@ class OnServers : public ::testing::Test {
   [[nodiscard]] std::string mysql_url(const std::string& user = "root") const {
     return "mysql://" + user + "@localhost/" + money_database_ + "?socket=" + money_.socket();
   }
-  // The first value of the answer.
+  // Runs `sql` and returns the first value of the result.
   std::string in_orders(const std::string& sql) const {
     pqxx::connection on(orders_dsn_);
     const pqxx::result result = pqxx::nontransaction(on).exec(sql);
@@ -66,8 +66,7 @@ class OnServers : public ::testing::Test {
     return {.as = as, .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10)};
   }
 
-  // Prepared by a program that is gone.
-  // PostgreSQL chooses the nonce.
+  // Prepares a branch and disconnects. Updates `id`, because PostgreSQL chooses the nonce.
   void prepare_in_orders(preparation& as) {
     postgres::server in(to_orders(), {});
     const auto branch = in.begin(soon(as));
@@ -83,8 +82,8 @@ class OnServers : public ::testing::Test {
   }
 
   OnServers() {
-    in_orders("create table purchase (coins int)");
-    in_money("CREATE TABLE account (coins INT) ENGINE=InnoDB");
+    in_orders("create table purchase (amount int)");
+    in_money("CREATE TABLE account (balance INT) ENGINE=InnoDB");
   }
   ~OnServers() override {
     for (const std::string& each : names_in_orders()) in_orders("rollback prepared '" + each + "'");

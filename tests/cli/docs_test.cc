@@ -1,5 +1,5 @@
-// The pages that are made from the code say what the code says. After a wanted change, VOW_REWRITE_DOCS=1
-// writes those parts again.
+// Checks that the generated parts of the documentation are up to date. Set VOW_REWRITE_DOCS=1 to regenerate
+// them.
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
@@ -12,7 +12,7 @@
 namespace vow::cli {
 namespace {
 
-// Of `text`; empty at its end.
+// Returns the first line of `text` that differs from `other`, or an empty string.
 std::string first_line_that_differs(const std::string& text, const std::string& other) {
   std::istringstream lines(text);
   std::istringstream others(other);
@@ -30,16 +30,16 @@ void expect_page_holds(const std::string& path, const std::string& made) {
   const std::string page = content.str();
   const std::size_t begin = page.find('\n', page.find("<!-- begin: "));
   const std::size_t end = page.find("<!-- end -->");
-  ASSERT_TRUE(begin < end && end != std::string::npos) << path << " has lost the marks of its made part";
+  ASSERT_TRUE(begin < end && end != std::string::npos) << path << " lacks the markers of its generated section";
   const std::string wanted = page.substr(0, begin + 1) + made + page.substr(end);
   if (std::getenv("VOW_REWRITE_DOCS") != nullptr)
     std::ofstream(path) << wanted;
   else if (page != wanted)
-    ADD_FAILURE() << path << " is out of date: the code now says\n  " << first_line_that_differs(wanted, page)
-                  << "\nwhere the page says\n  " << first_line_that_differs(page, wanted);
+    ADD_FAILURE() << path << " is out of date: expected\n  " << first_line_that_differs(wanted, page)
+                  << "\nbut found\n  " << first_line_that_differs(page, wanted);
 }
 
-TEST(Docs, OfTheConfigurationHaveEveryKey) {
+TEST(Docs, ConfigurationReferenceIsCurrent) {
   expect_page_holds("docs/configuration.md", configuration_reference());
 }
 
@@ -56,7 +56,7 @@ TEST(Docs, ExampleConfigurationIsValid) {
   EXPECT_EQ(effective->config.delivery.policy_of.at("payments-db"), "weighted");
 }
 
-TEST(Docs, OfErrorsHaveEveryCode) { expect_page_holds("docs/errors.md", errors_reference()); }
+TEST(Docs, ErrorReferenceIsCurrent) { expect_page_holds("docs/errors.md", errors_reference()); }
 
 }  // namespace
 }  // namespace vow::cli

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# A checkout of its own, with the program as it is built already, for tests that run ./dev cluster; it is stopped at the
-# end. To be sourced with the program's path as $1, after which expectations follow (tests/lint/expect.sh).
+# Sets up a private checkout with the prebuilt binary for tests that run ./dev cluster, and stops the cluster
+# on exit. Source it with the binary's path as $1. It loads tests/lint/expect.sh.
 
-# `./dev cluster` has its ports, so these tests take turns with those of other clones too.
+# `./dev cluster` uses fixed ports, so these tests are serialized across clones.
 [ -n "${VOW_HAS_CLUSTER_PORTS:-}" ] ||
   VOW_HAS_CLUSTER_PORTS=1 exec flock --close "${TMPDIR:-/tmp}/vow-cluster-ports.$UID" "$0" "$@"
 

@@ -75,7 +75,7 @@ void ScriptedNode::lead() {
   answer(
       "GET", "/v1/cluster",
       fmt::format(
-          R"({{"node":"1","leading":true,"leader":"1","term":4,"committed":120,"applied":120,"snapshot":100,
+          R"({{"node":"1","is_leader":true,"leader":"1","term":4,"committed":120,"applied":120,"snapshot":100,
          "members":[{{"node":"1","role":"leader","peer":"a:7401","client":"a:7400","http":"{}","matched":120,
          "active":true}}]}})",
           address()));
@@ -98,7 +98,7 @@ ScriptedNode::Reply ScriptedNode::take(AskedFor request) {
   const std::lock_guard lock(mutex_);
   const auto at = script_.find(request.method + " " + request.path);
   asked_.push_back(std::move(request));
-  return at == script_.end() ? Reply{404, R"({"code":"not_found","why":"there is no such thing"})", false}
+  return at == script_.end() ? Reply{404, R"({"code":"not_found","message":"not found"})", false}
                              : at->second;
 }
 

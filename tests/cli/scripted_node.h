@@ -1,4 +1,4 @@
-// An HTTP server on loopback that answers what a test told it to, and remembers what it was asked.
+// A loopback HTTP server that returns scripted responses and records requests.
 #pragma once
 
 #include <map>
@@ -26,15 +26,15 @@ class ScriptedNode {
 
   [[nodiscard]] std::string address() const;
 
-  // To this method and path, from now on. Anything else is answered 404 not_found.
+  // Sets the response for a method and path. Other requests receive 404 not_found.
   void answer(const std::string& method, const std::string& path, const std::string& body, int status = 200);
-  // Reads the request and ends the connection without a word.
+  // Makes the node read the request and close the connection without responding.
   void hang_up_on(const std::string& method, const std::string& path);
-  // What a member of a cell of one, which leads it, says of itself.
+  // Makes the node report itself as the leader of a single-node cluster.
   void lead();
 
   [[nodiscard]] std::vector<AskedFor> asked() const;
-  // Of those, the ones that were to change something.
+  // Returns the requests other than GET.
   [[nodiscard]] std::vector<AskedFor> changes() const;
 
  private:

@@ -1,4 +1,4 @@
-// A SQLite file of a test's own, with branches in it that nobody's program has made.
+// A temporary SQLite database in which tests create branches directly.
 #pragma once
 
 #include <string>
@@ -32,7 +32,7 @@ class PlantedSqlite {
     sqlite::database in(path_);
     sqlite::commit_prepared(in, as);
   }
-  // A row without any work.
+  // Inserts a branch record without any data changes.
   void record(const preparation& as, const std::string& kind, const std::string& state) {
     run("INSERT INTO vow_branch (xid, branch, nonce, kind, action, state, created_at, deadline) VALUES ('" +
         as.xid + "', '" + as.branch + "', " + std::to_string(as.nonce) + ", '" + kind + "', '', '" + state +

@@ -1,4 +1,4 @@
-// `vow` as someone at a terminal sees it.
+// Runs the command line in process and captures its output.
 #pragma once
 
 #include <sstream>
@@ -14,7 +14,7 @@ struct Said {
   Exit exit = Exit::ok;
   std::string out;
   std::string err;
-  std::vector<server::ServeConfig> served;  // with what `serve` was called
+  std::vector<server::ServeConfig> served;  // the arguments of each call to `serve`
 };
 
 inline Said vow_says(std::vector<std::string> arguments, const Environment& environment = {},

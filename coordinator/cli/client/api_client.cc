@@ -46,13 +46,13 @@ std::string advice_for(wire::ProblemCode::type code) {
   switch (code) {
     case wire::ProblemCode::overloaded:
     case wire::ProblemCode::not_ready:
-      return "Nothing has happened. Try again in some seconds.";
+      return "The request had no effect. Retry in a few seconds.";
     case wire::ProblemCode::ask_leader:
-      return "Nothing has happened. Try again in some seconds, or name all nodes with --endpoints.";
+      return "The request had no effect. Retry in a few seconds, or list all nodes in --endpoints.";
     case wire::ProblemCode::not_found:
-      return "`vow tx list` and `vow cluster status` show what there is.";
+      return "Check the ID with `vow tx list`, `vow saga list` or `vow cluster members`.";
     case wire::ProblemCode::unknown:
-      return "It may have happened. Look before you repeat it.";
+      return "The request may have taken effect. Check before retrying.";
     default:
       return {};
   }
@@ -62,7 +62,7 @@ CommandFailed rejection(const std::string& what, const Endpoint& node, int statu
                         const std::optional<wire::Problem>& problem) {
   if (!problem)
     return CommandFailed(
-        {what, url(node), fmt::format("it answered with HTTP status {}", status), "", "VOW-4004"});
+        {what, url(node), fmt::format("unexpected HTTP status {}", status), "", "VOW-4004"});
   const std::string code = to_string(problem->code);
   const Explanation* entry = find_explanation(code);
   return CommandFailed({what, url(node), problem->why.empty() ? code : problem->why,
@@ -130,7 +130,7 @@ Result<Client::HttpResponse, Client::NoResponse> Client::exchange(const Endpoint
     return response;
   } catch (const Poco::TimeoutException&) {
     return Failure{NoResponse{
-        sent ? fmt::format("no answer within {} s", timeout.count() / 1000) : "no connection in time", sent,
+        sent ? fmt::format("timed out after {} s", timeout.count() / 1000) : "connection timed out", sent,
         true}};
   } catch (const Poco::Exception& error) {
     return Failure{NoResponse{error.displayText(), sent}};
@@ -188,8 +188,8 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
     if (!response) {
       const NoResponse& failure = response.error();
       if (failure.may_have_arrived && request.method != "GET") {
-        throw CommandFailed({what, url(node), "it was sent, and no answer came: " + failure.cause,
-                             "It may have happened. Look before you repeat it.", "VOW-4003"},
+        throw CommandFailed({what, url(node), "the request was sent but no response arrived: " + failure.cause,
+                             "The request may have taken effect. Check before retrying.", "VOW-4003"},
                             Exit::unknown);
       }
       unreachable.push_back(fmt::format("{}: {}", to_string(node), failure.cause));
@@ -198,7 +198,7 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
     if (response->status >= 200 && response->status < 300) {
       if (const json::Object object = parse_json(response->body)) return {object, node};
       throw CommandFailed({what, url(node), "the response is not a JSON object",
-                           "Is it a Vow node's HTTP address?", "VOW-4004"});
+                           "Check that this is the HTTP address of a Vow node.", "VOW-4004"});
     }
     const auto problem = problem_in(response->status, response->body);
     rejected = rejection(what, node, response->status, problem);
@@ -208,8 +208,8 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
     if (response->status == 421 && leader && redirections++ < redirections_max) pending.push_front(*leader);
   }
   throw rejected.value_or(
-      CommandFailed({what, "", fmt::format("no node answers: {}", fmt::join(unreachable, "; ")),
-                     "Is one running? Try `vow serve --dev`, or name others with --endpoints.", "VOW-4001"}));
+      CommandFailed({what, "", fmt::format("no node is reachable: {}", fmt::join(unreachable, "; ")),
+                     "Check --endpoints, or start a local node with `vow serve --dev`.", "VOW-4001"}));
 }
 
 std::vector<Endpoint> Client::leader_first(const std::string& what) const {

@@ -19,7 +19,7 @@
 
 namespace vow::cli {
 
-// A call of the API, with the types of its request and response.
+// An API method with its request and response types.
 template <class Request, class Response>
 struct ApiCall {
   const api::Method& method;
@@ -41,7 +41,8 @@ struct Reply {
   const Response* operator->() const { return &body; }
 };
 
-// All calls throw CommandFailed, with a message that starts with `what`: "cannot list transactions".
+// All calls throw CommandFailed with a message that starts with `error_prefix`, such as "cannot list
+// transactions".
 class Client {
  public:
   struct Options {
@@ -72,7 +73,7 @@ class Client {
     Reply<Response> reply{{}, object, node};
     if (api::Mistake mistake; !api::from_json<api::Reading::lenient>({}, object, reply.body, mistake))
       throw CommandFailed(
-          {what, to_string(node), mistake.text(), "Compare `vow version` here and there.", "VOW-4004"});
+          {what, to_string(node), mistake.text(), "Check that this binary and the server have compatible versions.", "VOW-4004"});
     return reply;
   }
 

@@ -24,7 +24,7 @@ Client Context::client() const {
 void Context::require_reason(const std::string& action) const {
   if (reason.find_first_not_of(" \t") != std::string::npos) return;
   throw CommandFailed({fmt::format("cannot {} without a reason", action), "--reason",
-                       "what operators change by hand is recorded with who did it and why",
+                       "admin actions are logged with the operator's name and reason",
                        "Add --reason \"...\".", "VOW-4002"});
 }
 
@@ -39,7 +39,7 @@ void Context::report(const Complaint& complaint) const {
 std::string who_am_i() {
   std::array<char, 256> host{};
   if (::gethostname(host.data(), host.size() - 1) != 0) host.front() = '?';
-  // Containers often run under numbers that have no name.
+  // Containers often run under a UID that has no user name.
   const passwd* user = ::getpwuid(::geteuid());
   return fmt::format("{}@{}", user != nullptr ? user->pw_name : std::to_string(::geteuid()), host.data());
 }

@@ -1,4 +1,4 @@
-// What a verb works with: its output streams, its environment, and the flags that verbs share.
+// Execution context of a subcommand: output streams, environment and shared flags.
 #pragma once
 
 #include <cstdint>
@@ -24,13 +24,13 @@ struct Context {
   Environment environment{};
   bool colour = false;
 
-  // Given by flags.
+  // Set by flags.
   Format format = Format::table;
   std::string endpoints{};
   std::string reason{};
-  std::vector<std::string> command{};  // of `vow lock run`: what follows `--`
+  std::vector<std::string> command{};  // the arguments after `--` in `vow lock run`
 
-  // The verb that was chosen: run once the whole line is understood.
+  // The selected subcommand, which runs after all arguments are parsed.
   std::function<Exit()> chosen{};
 
   // Returns the value of an environment variable, or an empty string.

@@ -17,7 +17,7 @@
 namespace vow::cli {
 namespace {
 
-// What one member has. It may look back in several steps.
+// Searches the history of one member, using several requests if the scan is truncated.
 wire::History ask_one(const Client& client, const Endpoint& at, const std::string& what,
                       wire::SearchHistory about) {
   history::Merged merged;
@@ -32,7 +32,7 @@ wire::History ask_one(const Client& client, const Endpoint& at, const std::strin
     all.gaps.insert(all.gaps.end(), found.gaps.begin(), found.gaps.end());
     const bool is_enough = merged.size() >= static_cast<std::size_t>(about.limit);
     if (found.looked_back_to_ms == 0 || is_enough) break;
-    // What ended in the same millisecond is looked at again, unless that would go on for ever.
+    // Rescan the boundary millisecond, unless the previous request made no progress.
     const bool goes_on = about.until_ms == 0 || found.looked_back_to_ms < about.until_ms;
     about.until_ms = goes_on ? found.looked_back_to_ms : about.until_ms - 1;
   }
@@ -42,7 +42,8 @@ wire::History ask_one(const Client& client, const Endpoint& at, const std::strin
 
 bool overlap(const wire::Gap& a, const wire::Gap& b) { return a.from_ms <= b.to_ms && b.from_ms <= a.to_ms; }
 
-// Commits and ends of sagas are known to every member that was there; rollbacks only to the one that led.
+// Adds a warning for each gap that no other member covers. Every member records commits and sagas, but only
+// the leader records rollbacks.
 void remark_gaps(const std::vector<wire::History>& all, std::vector<std::string>& remarks) {
   const auto knows = [](const wire::History& one, const wire::Gap& gap) {
     return one.commits_since_ms != 0 && one.commits_since_ms <= gap.from_ms &&
@@ -54,7 +55,7 @@ void remark_gaps(const std::vector<wire::History>& all, std::vector<std::string>
       const bool others_know = !gap.lost && std::any_of(all.begin(), all.end(),
                                                         [&](const auto& other) { return knows(other, gap); });
       if (!others_know)
-        remarks.push_back(fmt::format("node {} could keep nothing from {} to {}: something may be missing",
+        remarks.push_back(fmt::format("node {} recorded no history from {} to {}; results may be incomplete",
                                       one.node, ago(gap.from_ms), ago(gap.to_ms)));
     }
   }
@@ -81,7 +82,7 @@ Past ask_for_past(const Client& client, const std::string& what, wire::SearchHis
       all.push_back(ask_one(client, *at, what, about));
     } catch (const CommandFailed& failed) {
       past.remarks.push_back(
-          fmt::format("node {} at {} has not said what it knows, such as rollbacks from when it led: {}",
+          fmt::format("cannot query node {} at {}; results may omit rollbacks from its terms as leader: {}",
                       display_name(member), to_string(*at), failed.complaint().why));
       continue;
     }
@@ -89,8 +90,8 @@ Past ask_for_past(const Client& client, const std::string& what, wire::SearchHis
     for (auto& each : all.back().sagas) merged.add(std::move(each));
   }
   if (all.empty())
-    throw CommandFailed({what, "", past.remarks.empty() ? "the cell has no members" : past.remarks.front(),
-                         "`vow cluster status` shows the members.", "VOW-4001"});
+    throw CommandFailed({what, "", past.remarks.empty() ? "the cluster has no members" : past.remarks.front(),
+                         "See `vow cluster status`.", "VOW-4001"});
   remark_gaps(all, past.remarks);
   past.found.since_ms = earliest(all, &wire::History::since_ms);
   past.found.commits_since_ms = earliest(all, &wire::History::commits_since_ms);
@@ -119,7 +120,7 @@ Reply<Shown> find_with_history(const Context& context, ApiCall<Request, Shown> s
     wire::SearchHistory search;
     search.__set_id(id);
     search.__set_kind(kind);
-    Past past = ask_for_past(client, fmt::format("cannot look for {}", id), search);
+    Past past = ask_for_past(client, fmt::format("cannot search the history for {}", id), search);
     for (const std::string& each : past.remarks) context.report({each});
     std::vector<Shown>& entries = past.found.*list;
     if (!entries.empty()) {

@@ -1,4 +1,4 @@
-// What has ended, as the nodes have it on their disks: asks all members, and makes one of what they say.
+// Queries the on-disk history of all members and merges the results.
 #pragma once
 
 #include <span>
@@ -12,11 +12,11 @@ namespace vow::cli {
 
 struct Past {
   wire::History found;
-  // What may be missing, and why, as sentences.
+  // Descriptions of possible gaps in the results.
   std::vector<std::string> remarks;
 };
 
-// Throws CommandFailed if no node answers.
+// Searches the history of every member. Throws CommandFailed if no node responds.
 [[nodiscard]] Past ask_for_past(const Client& client, const std::string& what, wire::SearchHistory about);
 
 // Fills in the names of committed transactions, which the leader does not keep, from one node's history. Best effort.

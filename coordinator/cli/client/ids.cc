@@ -94,9 +94,9 @@ std::string resolve_suffix(const Context& context, const std::string& given, IdU
 std::string resolve_xid(const Context& context, const std::string& given, IdUse use) {
   if (api::is_xid(given)) return given;
   if (suffix_of(given).empty()) {
-    throw CommandFailed({fmt::format("'{}' is no xid", given), "",
-                         "an xid has 40 characters of 0-9 and a-v; an abbreviation has at least its last 4",
-                         "`vow tx list` shows those of open transactions.", "VOW-4005"});
+    throw CommandFailed({fmt::format("'{}' is not a transaction ID", given), "",
+                         "expected 40 characters of 0-9 and a-v, or at least the last 4",
+                         "`vow tx list` shows the IDs.", "VOW-4005"});
   }
   return resolve_suffix(context, given, use, wire::Kind::transaction, calls::list_transactions,
                         &wire::Transactions::transactions, &wire::History::transactions);

@@ -17,7 +17,7 @@ enum class IdUse : std::uint8_t { query, admin_action };
 // These throw CommandFailed if nothing matches, and list the candidates if several do.
 [[nodiscard]] std::string resolve_xid(const Context& context, const std::string& given, IdUse use);
 [[nodiscard]] std::string resolve_saga_id(const Context& context, const std::string& given, IdUse use);
-// Finds a member by ID or name. An ID of no member is passed through for the server to judge.
+// Finds a member by ID or name. An unknown ID is passed through for the server to validate.
 [[nodiscard]] wire::Member resolve_member(const Client& client, const std::string& given);
 
 }  // namespace vow::cli

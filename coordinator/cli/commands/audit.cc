@@ -30,10 +30,11 @@ std::vector<preparation> preparations_of(const std::vector<Branch>& branches) {
   return all;
 }
 
-// Reads the databases first: what moves on before the coordinator is asked then moves towards its answer.
+// Reads the databases before querying the coordinator, so that a branch that advances in between can only
+// move toward the reported outcome.
 std::vector<LookedAt> look(const Databases& databases, CellAsked& cell, std::size_t rows_max) {
   std::vector<LookedAt> all;
-  std::set<std::string> seen;  // a server lists what is in all of its databases
+  std::set<std::string> seen;  // a server lists the branches of all its databases
   for (const auto& each : databases) {
     asking("audit a database", *each, [&] {
       LookedAt one{.database = each->shown(),
@@ -63,8 +64,8 @@ JsonObject as_object(const Fault& fault) {
   object.set("xid", fault.which.xid);
   object.set("branch", fault.which.branch);
   object.set("name", fault.which.xid.empty() ? std::string() : fault.which.name());
-  object.set("what", fault.what);
-  object.set("todo", fault.todo);
+  object.set("message", fault.what);
+  object.set("remedy", fault.todo);
   return object;
 }
 
@@ -73,56 +74,55 @@ void print_json(const Context& context, const AuditResult& result, std::uint32_t
   looked_at.set("databases", result.counts.databases);
   looked_at.set("transactions", result.counts.transactions);
   looked_at.set("prepared", result.counts.prepared);
-  looked_at.set("ended", result.counts.ended);
-  looked_at.set("by_transaction", result.counts.by_transaction);
-  looked_at.set("at_work", result.counts.at_work);
-  looked_at.set("not_known", result.counts.not_known);
+  looked_at.set("finished", result.counts.ended);
+  looked_at.set("compacted", result.counts.by_transaction);
+  looked_at.set("in_flight", result.counts.at_work);
+  looked_at.set("unknown", result.counts.not_known);
   Poco::JSON::Array faults;
   for (const Fault& each : result.faults) faults.add(as_object(each));
   JsonObject all = json_object();
-  all.set("holds", holds);
-  all.set("cell", cell);
-  all.set("looked_at", looked_at);
-  all.set("faults", faults);
+  all.set("passed", holds);
+  all.set("cluster_id", cell);
+  all.set("checked", looked_at);
+  all.set("violations", faults);
   context.out << pretty(all);
 }
 
 void print_text(const Context& context, const AuditResult& result, bool holds) {
   for (const Fault& each : result.faults) {
     const std::string which = each.which.xid.empty() ? std::string() : " " + each.which.name();
-    fmt::print(context.out, "FAULT {}{} in {}: {}\n      {} (vow explain {})\n", name(each.kind), which,
+    fmt::print(context.out, "FAIL {}{} in {}: {}\n      {} (vow explain {})\n", name(each.kind), which,
                cleaned(each.database), cleaned(each.what), each.todo, code_of(each.kind));
   }
   const AuditCounts& counts = result.counts;
   fmt::print(
       context.out,
-      "Looked at: databases {}, transactions {}, prepared branches {} (at work {}), ended branches {}.\n",
+      "Checked: databases {}, transactions {}, prepared branches {} (in flight {}), finished branches {}.\n",
       counts.databases, counts.transactions, counts.prepared, counts.at_work, counts.ended);
   if (counts.by_transaction > 0)
     fmt::print(context.out,
-               "Of the ended ones, {} are so old that only their transaction's outcome is remembered: they "
-               "agree with that (vow explain VOW-2113).\n",
+               "Finished branches checked only against their transaction's outcome, because the decision was "
+               "compacted: {} (vow explain VOW-2113).\n",
                counts.by_transaction);
   if (counts.not_known > 0)
-    fmt::print(context.out, "Besides, branches whose outcome nobody remembers: {} (vow explain VOW-2004).\n",
+    fmt::print(context.out, "Branches with an unknown outcome: {} (vow explain VOW-2004).\n",
                counts.not_known);
-  if (holds) context.out << "The audit holds.\n";
+  if (holds) context.out << "Audit passed.\n";
   if (counts.is_nothing() && result.faults.empty())
     context.out
-        << "Nothing is prepared, and no record is kept there: no orphan, and nothing else to be shown. "
-           "Are these the databases?\n";
-  if (!result.faults.empty()) fmt::print(context.out, "Faults: {}.\n", result.faults.size());
+        << "Nothing to audit: no prepared branches or branch records were found. Check --db.\n";
+  if (!result.faults.empty()) fmt::print(context.out, "Violations: {}.\n", result.faults.size());
 }
 
 Exit audit(const Context& context, const AuditFlags& flags) {
   const auto pause = parse_duration_ms(flags.pause);
   if (!pause)
-    throw CommandFailed({fmt::format("--grace-period cannot be '{}'", flags.pause), "--grace-period",
-                         "it must be a duration such as 5s", "", "VOW-4005"});
+    throw CommandFailed({fmt::format("invalid duration '{}'", flags.pause), "--grace-period",
+                         "expected a value such as 5s", "", "VOW-4005"});
   const Databases databases = databases_of(context, flags.databases);
   CellAsked cell(context.client().client_addresses("cannot audit"));
   AuditResult result = judge(look(databases, cell, flags.rows), now_ms());
-  // What seems wrong may only be in flight. It is a fault if it stays wrong for the whole pause.
+  // A mismatch may be a transaction in flight. It is a violation only if it lasts for the whole grace period.
   const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(*pause);
   for (bool is_over = false; !result.faults.empty() && !is_over;) {
     std::this_thread::sleep_for(std::chrono::milliseconds(*pause) / 8);
@@ -144,17 +144,16 @@ void add_audit(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<AuditFlags>();
   CLI::App* verb =
       add_verb(app, context, "audit",
-               "Holds what participants' databases have against what the coordinator decided (exit 1 if they "
-               "disagree, "
-               "2 if there was nothing to see)",
+               "Check participant databases against the cluster's decisions (exit 1 on violations, 2 if "
+               "inconclusive)",
                "vow audit --db postgresql://vow@db.example/orders --db sqlite:/var/lib/shop/stock.db",
                [&context, flags] { return audit(context, *flags); });
   add_database_flags(*verb, flags->databases);
   verb->add_option("--grace-period", flags->pause,
-                   "how long to look again and again at what seems wrong, since it may be in flight (5s)")
+                   "How long a mismatch must persist to be reported (default: 5s)")
       ->option_text("DURATION");
   verb->add_option("--max-rows", flags->rows,
-                   "of each database, at most so many records of ended branches (100000)");
+                   "Maximum number of finished branches to check per database (default: 100000)");
 }
 
 }  // namespace vow::cli

@@ -43,7 +43,7 @@ void print_json(const Context& context, const Measured& measured) {
   if (measured.node) object.set("node", as_object(*measured.node));
   Poco::JSON::Array expect;
   for (const std::string& line : expectations(measured)) expect.add(line);
-  object.set("expect", expect);
+  object.set("estimates", expect);
   Poco::JSON::Array warn;
   for (const std::string& line : warnings(measured)) warn.add(line);
   object.set("warnings", warn);
@@ -52,7 +52,7 @@ void print_json(const Context& context, const Measured& measured) {
 
 void print_table(const Context& context, const Measured& measured, const std::string& directory,
                  const Endpoint& node) {
-  Table table({"MEASURED", "P50 (us)", "P99 (us)", "PER SECOND"});
+  Table table({"TEST", "P50 (us)", "P99 (us)", "PER SECOND"});
   const auto row = [&](const std::string& name, const Latency& latency) {
     table.row({name, fmt::format("{:.0f}", latency.p50_us), fmt::format("{:.0f}", latency.p99_us),
                fmt::format("{:.0f}", latency.per_s)});
@@ -61,11 +61,11 @@ void print_table(const Context& context, const Measured& measured, const std::st
   row("round trip over loopback", measured.loopback);
   if (measured.node) row(fmt::format("round trip to the node at {}", to_string(node)), *measured.node);
   context.out << table.text(context.colour);
-  fmt::print(context.out, "{} processors; clock {}, {}\n\n", measured.machine.cores,
+  fmt::print(context.out, "CPUs: {}; clock source: {}, {}\n\n", measured.machine.cores,
              measured.machine.clock_source.empty() ? "unknown" : measured.machine.clock_source,
              measured.machine.clock_is_synchronized ? "synchronized" : "not known to be synchronized");
   if (!measured.node)
-    fmt::print(context.out, "No node answers at {}; only this machine was measured.\n", to_string(node));
+    fmt::print(context.out, "No node is reachable at {}; only this machine was measured.\n", to_string(node));
   for (const std::string& line : expectations(measured)) context.out << line << "\n";
   for (const std::string& line : warnings(measured)) context.out << "Warning: " << line << "\n";
 }
@@ -73,8 +73,8 @@ void print_table(const Context& context, const Measured& measured, const std::st
 Exit check_perf(const Context& context, const CheckFlags& flags) {
   const auto length = parse_duration_ms(flags.seconds);
   if (!length || *length == 0 || *length > 60'000)
-    throw CommandFailed({fmt::format("--duration cannot be '{}'", flags.seconds), "--duration",
-                         "it must be 1ms to 60s", "", "VOW-4005"});
+    throw CommandFailed({fmt::format("invalid duration '{}'", flags.seconds), "--duration",
+                         "expected 1ms to 60s", "", "VOW-4005"});
   std::string directory = flags.data.empty() ? context.variable("VOW_NODE_DATA") : flags.data;
   if (directory.empty()) directory = ".";
   const Endpoint node = context.client().first_http_address();
@@ -83,7 +83,7 @@ Exit check_perf(const Context& context, const CheckFlags& flags) {
   Measured measured;
   measured.machine = look_at_machine(directory);
   measured.sync = or_fail(measure_sync(directory, of_sync), "cannot measure the disk", directory,
-                          "Name a directory that can be written with --data-dir.");
+                          "Set --data-dir to a writable directory.");
   measured.loopback = or_fail(measure_loopback(of_rest), "cannot measure the network", "127.0.0.1", "");
   if (const auto latency = measure_node(node, of_rest); latency.ok()) measured.node = *latency;
 
@@ -97,15 +97,15 @@ Exit check_perf(const Context& context, const CheckFlags& flags) {
 }  // namespace
 
 void add_check(CLI::App& app, Context& context) {
-  CLI::App* check = add_group(app, "check", "Checks of this machine");
+  CLI::App* check = add_group(app, "check", "Check this machine");
   const auto flags = std::make_shared<CheckFlags>();
   CLI::App* verb = add_verb(
       *check, context, "perf",
-      "Measures disk, loopback and a node, and says what to expect (exit 2 with a warning)",
+      "Measure disk and network latency and estimate throughput (exit 2 on warnings)",
       "vow check perf --data-dir /var/lib/vow", [&context, flags] { return check_perf(context, *flags); });
-  verb->add_option("--data-dir", flags->data, "directory to measure in (else VOW_NODE_DATA, else here)")
+  verb->add_option("--data-dir", flags->data, "Directory to test (default: VOW_NODE_DATA or the current directory)")
       ->option_text("DIR");
-  verb->add_option("--duration", flags->seconds, "how long to measure the disk (2s)")
+  verb->add_option("--duration", flags->seconds, "Duration of the disk test (default: 2s)")
       ->option_text("DURATION");
 }
 

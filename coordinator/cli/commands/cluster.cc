@@ -33,7 +33,7 @@ Exit status(const Context& context, const ClusterFlags&) {
   std::string text = members_table(cluster.body, context.colour);
   if (!cluster->leader.empty()) {
     const auto leader = std::ranges::find(cluster->members, cluster->leader, &wire::Member::node);
-    text += fmt::format("Node {} leads in term {}. Committed up to entry {}, snapshot at {}.\n",
+    text += fmt::format("Leader: {}. Term: {}. Commit index: {}. Snapshot index: {}.\n",
                         leader == cluster->members.end() ? cluster->leader : display_name(*leader),
                         cluster->term, cluster->committed, cluster->snapshot);
   }
@@ -42,7 +42,7 @@ Exit status(const Context& context, const ClusterFlags&) {
   return warnings.empty() ? Exit::ok : Exit::degraded;
 }
 
-// Exit 2 while members differ: then new records wait for the older ones.
+// Exits with 2 while the members' versions differ, because the newer record format is not in use yet.
 Exit versions(const Context& context, const ClusterFlags&) {
   const Client client = context.client();
   const std::string what = "cannot show the members' versions";
@@ -52,30 +52,30 @@ Exit versions(const Context& context, const ClusterFlags&) {
        const wire::Member& member : cluster->members)
     names[member.node] = member.name;
   bool are_alike = true;
-  Table table({"NODE", "NAME", "RECORDS"});
+  Table table({"NODE", "NAME", "RECORD VERSION"});
   for (const wire::MemberVersion& member : all->members) {
     are_alike = are_alike && member.records == all->members.front().records;
     table.row({member.node, names[member.node],
-               member.records == 0 ? "not heard" : std::to_string(member.records)});
+               member.records == 0 ? "unknown" : std::to_string(member.records)});
   }
   context.print(all.json,
-                fmt::format("{}Records of version {} are written: all members understand them.\n{}",
+                fmt::format("{}The cluster writes record version {}.\n{}",
                             table.text(context.colour), all->records,
-                            are_alike ? "" : "Newer ones wait until every member runs the newer program.\n"));
+                            are_alike ? "" : "The newer version takes effect when all members are upgraded.\n"));
   return are_alike ? Exit::ok : Exit::degraded;
 }
 
 std::string checked_address(const char* flag, const std::string& address) {
   if (api::is_address(address)) return address;
-  throw CommandFailed({fmt::format("'{}' is no address", address), flag,
-                       "it must be HOST:PORT, as other members dial it", "", "VOW-4005"});
+  throw CommandFailed({fmt::format("invalid address '{}'", address), flag,
+                       "expected a HOST:PORT that other members can reach", "", "VOW-4005"});
 }
 
 Exit add(const Context& context, const ClusterFlags& flags) {
   if (!api::is_node(flags.node)) {
-    throw CommandFailed({fmt::format("'{}' is no node's id", flags.node), "",
-                         "an id is a number, drawn by each node for its disk",
-                         "A node that waits to be added says its own in its log.", "VOW-4005"});
+    throw CommandFailed({fmt::format("invalid node ID '{}'", flags.node), "",
+                         "expected the number that the node generated for its data directory",
+                         "A node started with cluster.join logs its ID.", "VOW-4005"});
   }
   auto request = context.admin_request<wire::AddMember>("add a member");
   request.node = flags.node;
@@ -84,7 +84,7 @@ Exit add(const Context& context, const ClusterFlags& flags) {
   request.__set_http(checked_address("--http", flags.http));
   context.print(
       context.client().call("cannot add node " + flags.node, calls::add_member, request).json,
-      fmt::format("Node {0} is a learner. Once it has caught up: vow cluster promote {0} --reason ...\n",
+      fmt::format("Node {0} added as a learner. When it has caught up, run: vow cluster promote {0} --reason ...\n",
                   flags.node));
   return Exit::ok;
 }
@@ -105,22 +105,22 @@ Exit change_member(const Context& context, const ClusterFlags& flags,
 
 Exit remove(const Context& context, const ClusterFlags& flags) {
   return change_member(context, flags, calls::remove_member, "remove",
-                       "is no member any more. Its disk cannot come back; a new one can be added.");
+                       "removed. To rejoin, it must start with an empty data directory.");
 }
 
 Exit promote(const Context& context, const ClusterFlags& flags) {
-  return change_member(context, flags, calls::promote_member, "promote", "votes.");
+  return change_member(context, flags, calls::promote_member, "promote", "promoted to voter.");
 }
 
 Exit transfer(const Context& context, const ClusterFlags& flags) {
   return change_member(context, flags, calls::transfer_leadership, "transfer leadership to",
-                       "is asked to lead. See: vow cluster status");
+                       "was requested to take over as leader. See: vow cluster status");
 }
 
 }  // namespace
 
 void add_cluster(CLI::App& app, Context& context) {
-  CLI::App* cluster = add_group(app, "cluster", "Members of the cluster, and who leads");
+  CLI::App* cluster = add_group(app, "cluster", "Manage cluster membership and leadership");
   const auto flags = std::make_shared<ClusterFlags>();
   const auto verb = [&](const char* name, const char* help, const char* example,
                         Exit (*run)(const Context&, const ClusterFlags&)) {
@@ -128,31 +128,31 @@ void add_cluster(CLI::App& app, Context& context) {
                     [&context, flags, run] { return run(context, *flags); });
   };
   const auto changing = [&](CLI::App* added) {
-    added->add_option("node", flags->node, "the node's ID, or a member's name")
+    added->add_option("node", flags->node, "Node ID or member name")
         ->required()
         ->option_text("NODE");
     return as_admin_action(added, context);
   };
 
-  verb("members", "Lists the members", "vow cluster members", list_members);
-  verb("status", "Shows members, who leads, and what needs attention (then the exit status is 2)",
+  verb("members", "List members", "vow cluster members", list_members);
+  verb("status", "Show the leader and member health (exit 2 if degraded)",
        "vow cluster status --endpoints node-a,node-b", status);
   verb("versions",
-       "Shows which records each member understands, during an upgrade (exit 2 while they differ)",
+       "Show the record version that each member supports (exit 2 if they differ)",
        "vow cluster versions", versions);
   CLI::App* added = changing(verb(
-      "add", "Makes a node that waits with cluster.join a learner",
+      "add", "Add a node started with cluster.join as a learner",
       "vow cluster add 7315293829 --peer d:7401 --client d:7400 --http d:7480 --reason 'replaces c'", add));
-  added->add_option("--peer", flags->peer, "where members reach it")->required()->option_text("HOST:PORT");
-  added->add_option("--client", flags->client, "where clients reach it")
+  added->add_option("--peer", flags->peer, "Advertised peer address")->required()->option_text("HOST:PORT");
+  added->add_option("--client", flags->client, "Advertised client address")
       ->required()
       ->option_text("HOST:PORT");
-  added->add_option("--http", flags->http, "its HTTP address")->required()->option_text("HOST:PORT");
-  changing(verb("promote", "Lets a learner that has caught up vote",
+  added->add_option("--http", flags->http, "Advertised HTTP address")->required()->option_text("HOST:PORT");
+  changing(verb("promote", "Promote a learner that has caught up to voter",
                 "vow cluster promote 7315293829 --reason 'replaces c'", promote));
-  changing(verb("remove", "Removes a member, for good",
+  changing(verb("remove", "Remove a member permanently",
                 "vow cluster remove 5512345678 --reason 'disk failed'", remove));
-  changing(verb("transfer-leadership", "Hands leadership to a member",
+  changing(verb("transfer-leadership", "Transfer leadership to a member",
                 "vow cluster transfer-leadership node-b --reason 'maintenance of a'", transfer));
 }
 

@@ -1,9 +1,9 @@
-// Every verb adds itself to the command line: its flags, its help with an example, and what it does.
+// Functions that register each subcommand with its flags, help and handler.
 #pragma once
 
 #include <functional>
 
-namespace CLI {  // NOLINT(readability-identifier-naming): the library's own
+namespace CLI {  // NOLINT(readability-identifier-naming): third-party namespace
 class App;
 }
 
@@ -32,7 +32,7 @@ void add_config(CLI::App& app, Context& context);
 void add_explain(CLI::App& app, Context& context);
 void add_version(CLI::App& app, Context& context);
 Exit print_version(const Context& context);
-// Last: it completes what was added before.
+// Must be called last, because it generates completions for the subcommands registered so far.
 void add_completion(CLI::App& app, Context& context);
 
 }  // namespace vow::cli

@@ -9,7 +9,7 @@
 namespace vow::cli {
 namespace {
 
-// One line of a `case` for each verb: what may follow it.
+// Appends one `case` branch per subcommand, listing the words that may follow it.
 void add_cases(const CLI::App& app, const std::string& path, std::string& cases) {
   std::string words;
   std::string deeper;
@@ -25,7 +25,8 @@ void add_cases(const CLI::App& app, const std::string& path, std::string& cases)
   cases += fmt::format("    '{}') words='{}' ;;\n{}", path, words, deeper);
 }
 
-// The path is made of the words before the cursor up to the first flag that is not global.
+// Returns the bash script. The subcommand path consists of the words before the cursor, up to the first
+// non-global flag.
 std::string script_for_bash(const CLI::App& app) {
   std::string cases;
   add_cases(app, "", cases);
@@ -61,7 +62,7 @@ std::string script_for_zsh(const CLI::App& app) {
 
 void add_completion(CLI::App& app, Context& context) {
   const auto shell = std::make_shared<std::string>();
-  CLI::App* verb = add_verb(app, context, "completion", "Prints a script that completes vow's words",
+  CLI::App* verb = add_verb(app, context, "completion", "Print a shell completion script",
                             "source <(vow completion bash)", [&app, &context, shell] {
                               context.out << (*shell == "zsh" ? script_for_zsh(app) : script_for_bash(app));
                               return Exit::ok;
@@ -70,7 +71,7 @@ void add_completion(CLI::App& app, Context& context) {
       ->required()
       ->check([](const std::string& name) {
         return name == "bash" || name == "zsh" ? std::string()
-                                               : fmt::format("it must be bash or zsh, not '{}'", name);
+                                               : fmt::format("must be bash or zsh, not '{}'", name);
       })
       ->option_text("SHELL");
 }

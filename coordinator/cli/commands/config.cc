@@ -33,28 +33,28 @@ Exit validate_config(const Context& context, const std::string& path) {
   resolve_or_fail(context, file);
   JsonObject result = json_object();
   result.set("valid", true);
-  context.print(result, fmt::format("{}: {} settings, all allowed.\n", path, file.given.size()));
+  context.print(result, fmt::format("{} is valid (settings: {}).\n", path, file.given.size()));
   return Exit::ok;
 }
 
 }  // namespace
 
 void add_config(CLI::App& app, Context& context) {
-  CLI::App* config = add_group(app, "config", "The configuration of `vow serve`");
+  CLI::App* config = add_group(app, "config", "Print or validate the server configuration");
   const auto flags = std::make_shared<ConfigFlags>();
   const auto with_origin = std::make_shared<bool>();
   CLI::App* printed = add_verb(
-      *config, context, "print", "Prints the effective configuration as TOML; takes the flags of serve",
+      *config, context, "print", "Print the effective configuration as TOML (accepts the flags of serve)",
       "vow config print --origin --config vow.toml",
       [&context, flags, with_origin] { return print_config(context, *flags, *with_origin); });
-  printed->add_flag("--origin", *with_origin, "also where each value comes from");
+  printed->add_flag("--origin", *with_origin, "Show the source of each value");
   add_config_flags(*printed, *flags);
 
   const auto path = std::make_shared<std::string>();
   CLI::App* validated = add_verb(
-      *config, context, "validate", "Checks a configuration file and starts nothing",
+      *config, context, "validate", "Validate a configuration file",
       "vow config validate /etc/vow/vow.toml", [&context, path] { return validate_config(context, *path); });
-  validated->add_option("file", *path, "the file")->required()->option_text("FILE");
+  validated->add_option("file", *path, "Configuration file")->required()->option_text("FILE");
 }
 
 }  // namespace vow::cli

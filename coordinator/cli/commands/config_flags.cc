@@ -17,11 +17,13 @@ std::vector<Given> flags_given(const ConfigFlags& flags) {
   }
   for (const std::string& policy : flags.policies) {
     const std::size_t equals = policy.rfind('=');
-    if (equals == std::string::npos)
-      given.push_back({"delivery.policy", policy, "--delivery.policy"});
-    else
-      given.push_back(
-          {"delivery.policy." + policy.substr(0, equals), policy.substr(equals + 1), "--delivery.policy"});
+    if (equals == std::string::npos) {
+      throw CommandFailed({fmt::format("invalid value '{}'", policy), "--delivery.policy",
+                           "expected RESOURCE=POLICY",
+                           "Use --delivery.default_policy to set the policy for all resources.", "VOW-1003"});
+    }
+    given.push_back(
+        {"delivery.policy." + policy.substr(0, equals), policy.substr(equals + 1), "--delivery.policy"});
   }
   return given;
 }
@@ -30,22 +32,24 @@ std::vector<Given> flags_given(const ConfigFlags& flags) {
 
 void add_config_flags(CLI::App& verb, ConfigFlags& flags) {
   flags.subcommand = &verb;
-  verb.add_option("--config", flags.file, "the configuration file (else VOW_CONFIG)")->option_text("FILE");
-  verb.add_flag("--dev", flags.dev, "one node that keeps everything in ./.vow-dev");
+  verb.add_option("--config", flags.file, "Configuration file (default: VOW_CONFIG)")->option_text("FILE");
+  verb.add_flag("--dev", flags.dev, "Run a single development node with its data in ./.vow-dev");
   for (const Key& key : config_keys()) {
-    const std::string fallback = key.fallback.empty() ? "" : fmt::format(" ({})", key.fallback);
-    CLI::Option* option = key.name == "delivery.policy"
-                              ? verb.add_option(flag_of(key.name), flags.policies)->allow_extra_args(false)
-                              : verb.add_option(flag_of(key.name), flags.values[std::string(key.name)]);
+    const std::string fallback = key.fallback.empty() ? "" : fmt::format(" (default: {})", key.fallback);
+    CLI::Option* option = verb.add_option(flag_of(key.name), flags.values[std::string(key.name)]);
     option->description(std::string(key.help) + fallback)->option_text(" ");
     option->group(std::string(key.name.substr(0, key.name.find('.'))));
   }
+  verb.add_option("--delivery.policy", flags.policies, "Load-balancing policy for one resource; repeatable")
+      ->allow_extra_args(false)
+      ->option_text("RESOURCE=POLICY")
+      ->group("delivery");
 }
 
 ParsedFile read_config_file(const std::string& path) {
   std::ifstream file(path);
   if (!file) {
-    throw CommandFailed({"cannot read the configuration file", path, "it does not exist or may not be read",
+    throw CommandFailed({"cannot read the configuration file", path, "it does not exist or is not readable",
                          "Check --config and VOW_CONFIG.", "VOW-1001"});
   }
   return parse_config_file(std::string(std::istreambuf_iterator<char>(file), {}), path);

@@ -14,7 +14,7 @@ struct ConfigFlags {
   std::string file;
   bool dev = false;
   std::map<std::string, std::string> values;  // by key
-  std::vector<std::string> policies;          // POLICY, or RESOURCE=POLICY
+  std::vector<std::string> policies;          // RESOURCE=POLICY
 };
 
 void add_config_flags(CLI::App& verb, ConfigFlags& flags);

@@ -25,21 +25,21 @@ struct DoctorFlags {
 struct Examined {
   const ParticipantDatabase* database = nullptr;
   bool was_reached = false;
-  std::string fixed;  // what --fix did, or why it could not
+  std::string fixed;  // result of --fix
   std::vector<finding> found;
 };
 
 finding as_finding(const std::exception& why) {
   const auto* known = dynamic_cast<const error*>(&why);
   return {severity::blocks, known != nullptr ? known->code() : std::string(), words_of(why),
-          known != nullptr ? known->hint() : std::string("see the database's words")};
+          known != nullptr ? known->hint() : std::string("see the error from the database")};
 }
 
 std::string fix(ParticipantDatabase& database) {
   try {
-    return database.make_records() ? "made the table vow_branch" : "the table vow_branch is there";
+    return database.make_records() ? "created table vow_branch" : "table vow_branch already exists";
   } catch (const std::exception& why) {
-    return "could not make the table vow_branch: " + words_of(why);
+    return "cannot create table vow_branch: " + words_of(why);
   }
 }
 
@@ -59,7 +59,7 @@ Examined examine(ParticipantDatabase& database, bool fixing) {
 }
 
 const char* word_of(severity of) {
-  return of == severity::blocks ? "FAIL" : of == severity::warns ? "warn" : "note";
+  return of == severity::blocks ? "FAIL" : of == severity::warns ? "warn" : "info";
 }
 
 void print_text(const Context& context, const Examined& one) {
@@ -68,7 +68,7 @@ void print_text(const Context& context, const Examined& one) {
                cleaned(each.remedy));
   };
   fmt::print(context.out, "{}\n", cleaned(one.database->shown()));
-  if (!one.fixed.empty()) fmt::print(context.out, "  done  {}\n", one.fixed);
+  if (!one.fixed.empty()) fmt::print(context.out, "  fix   {}\n", one.fixed);
   if (!one.was_reached) return line(one.found.front());
   for (const Check& check : checklist(one.database->kind(), one.found)) {
     if (check.found.empty()) fmt::print(context.out, "  ok    {}\n", check.about);
@@ -82,7 +82,7 @@ JsonObject as_object(const Examined& one) {
     JsonObject object = json_object();
     object.set("code", code);
     object.set("result", result);
-    object.set("what", each.what);
+    object.set("message", each.what);
     object.set("remedy", each.remedy);
     checks.add(object);
   };
@@ -94,7 +94,7 @@ JsonObject as_object(const Examined& one) {
   }
   JsonObject object = json_object();
   object.set("database", one.database->shown());
-  object.set("reached", one.was_reached);
+  object.set("reachable", one.was_reached);
   object.set("fixed", one.fixed);
   object.set("checks", checks);
   return object;
@@ -118,8 +118,8 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
     JsonObject object = json_object();
     Poco::JSON::Array list;
     for (const Examined& each : all) list.add(as_object(each));
-    object.set("blocks", blocks);
-    object.set("warns", warns);
+    object.set("errors", blocks);
+    object.set("warnings", warns);
     object.set("databases", list);
     context.out << pretty(object);
   } else {
@@ -127,7 +127,7 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
     fmt::print(
         context.out, "{}: {} FAIL, {} warn.{}\n",
         databases.size() == 1 ? "1 database" : fmt::format("{} databases", databases.size()), blocks, warns,
-        blocks + warns > 0 && flags.fix ? " Settings of servers are left to you: the lines say what to run."
+        blocks + warns > 0 && flags.fix ? " --fix does not change server settings; apply the remedies above."
                                         : "");
   }
   return blocks > 0 ? Exit::error : warns > 0 ? Exit::degraded : Exit::ok;
@@ -135,10 +135,10 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
 
 Exit doctor(const Context& context, const DoctorFlags& flags) {
   if (!flags.cell.empty() && !flags.orphans)
-    throw CommandFailed({"--cluster-id goes with --orphans", "--cluster-id", "", "", "VOW-4005"});
+    throw CommandFailed({"--cluster-id requires --orphans", "--cluster-id", "", "", "VOW-4005"});
   if (flags.orphans && flags.fix)
     throw CommandFailed(
-        {"--fix and --orphans do different things", "--fix", "", "Run one after the other.", "VOW-4005"});
+        {"--fix and --orphans are mutually exclusive", "--fix", "", "Run them separately.", "VOW-4005"});
   return flags.orphans ? list_orphans(context, flags.databases, flags.cell, flags.offline)
                        : examine_all(context, flags);
 }
@@ -149,23 +149,20 @@ void add_doctor(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<DoctorFlags>();
   CLI::App* verb = add_verb(
       app, context, "doctor",
-      "Says what stands in the way of transactions in a database, and what to do (exit 2 with a warning, 1 "
-      "if "
-      "it blocks)",
+      "Check that databases are set up for distributed transactions (exit 1 on errors, 2 on warnings)",
       "vow doctor --db postgresql://vow@db.example/orders --db sqlite:/var/lib/shop/stock.db --fix\n"
-      "  vow doctor --db postgresql://vow@db.example/orders --orphans --cluster-id 7 --reason 'cell 7 is "
-      "lost'",
+      "  vow doctor --db postgresql://vow@db.example/orders --orphans --cluster-id 7 --reason 'cluster lost'",
       [&context, flags] { return doctor(context, *flags); });
   add_database_flags(*verb, flags->databases);
-  verb->add_flag("--fix", flags->fix, "makes the table vow_branch where it is missing; changes no setting");
+  verb->add_flag("--fix", flags->fix, "Create table vow_branch if it is missing");
   verb->add_flag(
       "--orphans", flags->orphans,
-      "lists what is prepared under names of ours, and whose it is (exit 2 if any is left behind)");
-  verb->add_flag("--offline", flags->offline, "with --orphans: no cluster is left to query");
+      "List branches prepared by Vow and their clusters (exit 2 if any is orphaned)");
+  verb->add_flag("--offline", flags->offline, "With --orphans, do not contact a cluster");
   verb->add_option("--cluster-id", flags->cell,
-                   "with --orphans: rolls back what that cell has prepared, which must be dead")
+                   "With --orphans, roll back the branches of this cluster, which must be permanently lost")
       ->option_text("ID");
-  verb->add_option("--reason", context.reason, "required with --cluster-id: why; printed with who asked")
+  verb->add_option("--reason", context.reason, "Reason for the rollback (required with --cluster-id)")
       ->option_text("TEXT");
 }
 

@@ -19,12 +19,12 @@ std::uint32_t cell_of(const std::string& text) {
   const auto number = parse_number(text);
   if (number && *number > 0 && *number <= std::numeric_limits<std::uint32_t>::max())
     return static_cast<std::uint32_t>(*number);
-  throw CommandFailed({fmt::format("'{}' is no cell", text), "--cluster-id", "it must be a whole number",
-                       "`vow doctor --orphans` shows the cell of each.", "VOW-4005"});
+  throw CommandFailed({fmt::format("invalid cluster ID '{}'", text), "--cluster-id", "expected a positive integer",
+                       "`vow doctor --orphans` shows the cluster ID of each branch.", "VOW-4005"});
 }
 
-// The cell to ask, if there is one. For a list, a cell that does not answer counts as none. For a rollback,
-// somebody must say that there is none.
+// Connects to the cluster. If it is unreachable, a listing continues without it, but a rollback fails: the
+// operator must confirm with --offline that no cluster is left.
 std::optional<CellAsked> cell_to_ask(const Context& context, bool ending) {
   const Client client = context.client();
   try {
@@ -36,9 +36,8 @@ std::optional<CellAsked> cell_to_ask(const Context& context, bool ending) {
     }
     Complaint complaint = failed.complaint();
     complaint.todo =
-        "Name a coordinator that runs: the cell whose branches are to be rolled back may be alive. If there "
-        "is "
-        "none any more, say so: --offline.";
+        "The cluster that owns these branches may still be running. Set --endpoints to a running cluster, or "
+        "pass --offline if none is left.";
     throw CommandFailed(complaint);
   }
 }
@@ -49,16 +48,16 @@ JsonObject as_object(const Orphan& orphan) {
   object.set("name", orphan.branch.which.name());
   object.set("xid", orphan.branch.which.xid);
   object.set("branch", orphan.branch.which.branch);
-  object.set("cell", orphan.cell);
-  object.set("kept_as", orphan.branch.kept_as);
+  object.set("cluster_id", orphan.cell);
+  object.set("mode", orphan.branch.kept_as);
   if (orphan.branch.age)
     object.set("age_ms", static_cast<std::uint64_t>(orphan.branch.age->count()));
   else
     object.set("age_ms", Poco::Dynamic::Var());
   object.set("outcome", orphan.outcome ? std::string(name(*orphan.outcome)) : std::string());
-  object.set("left_behind", orphan.is_left_behind);
+  object.set("orphaned", orphan.is_left_behind);
   object.set("rolled_back", orphan.was_ended);
-  object.set("standing", standing_of(orphan));
+  object.set("status", standing_of(orphan));
   return object;
 }
 
@@ -67,21 +66,21 @@ void print_json(const Context& context, const std::vector<Orphan>& all, const Ce
   for (const Orphan& each : all) list.add(as_object(each));
   JsonObject object = json_object();
   if (cell != nullptr)
-    object.set("cell", cell->cell());
+    object.set("cluster_id", cell->cell());
   else
-    object.set("cell", Poco::Dynamic::Var());
+    object.set("cluster_id", Poco::Dynamic::Var());
   object.set("prepared", list);
   context.out << pretty(object);
 }
 
 void print_text(const Context& context, const std::vector<Orphan>& all, const CellAsked* cell,
                 std::uint64_t now_ms) {
-  if (cell != nullptr) fmt::print(context.out, "Cell {} answers.\n", cell->cell());
-  Table table({"NAME", "CELL", "AGE", "KEPT AS", "STANDING", "DATABASE"});
+  if (cell != nullptr) fmt::print(context.out, "Connected to cluster {}.\n", cell->cell());
+  Table table({"NAME", "CLUSTER", "AGE", "MODE", "STATUS", "DATABASE"});
   for (const Orphan& each : all)
     table.row({each.branch.which.name(), std::to_string(each.cell), age_of(each.branch, now_ms),
                each.branch.kept_as, standing_of(each), each.in->shown()});
-  context.out << (table.is_empty() ? "Nothing is prepared under a name of Vow's.\n"
+  context.out << (table.is_empty() ? "No prepared branches found.\n"
                                    : table.text(context.colour));
 }
 
@@ -96,7 +95,7 @@ Exit exit_of_ending(const std::vector<Orphan>& all, std::uint32_t dead) {
 Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std::string& cell, bool offline) {
   const bool ending = !cell.empty();
   const std::uint32_t dead = ending ? cell_of(cell) : 0;
-  if (ending) context.require_reason("roll back what a cell has left");
+  if (ending) context.require_reason("roll back orphaned branches");
   const Databases databases = databases_of(context, flags);
   std::optional<CellAsked> asked = offline ? std::nullopt : cell_to_ask(context, ending);
   CellAsked* const known = asked ? &*asked : nullptr;
@@ -106,7 +105,7 @@ Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std:
   if (ending) end_orphans_of(dead, known, all, now_ms);
   context.as_json() ? print_json(context, all, known) : print_text(context, all, known, now_ms);
   if (ending) {
-    context.report({fmt::format("rolled back what cell {} had left, as {} asked: {}", dead, who_am_i(),
+    context.report({fmt::format("rollback of the branches of cluster {} requested by {}: {}", dead, who_am_i(),
                                 context.reason)});
     return exit_of_ending(all, dead);
   }

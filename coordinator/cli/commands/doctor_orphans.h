@@ -7,7 +7,8 @@
 
 namespace vow::cli {
 
-// Rolls back what `cell` has left. If `cell` is empty, only lists, and changes nothing. If `offline`, contacts no cluster.
+// Lists prepared branches. If `cluster_id` is not empty, also rolls back the branches of that cluster. If
+// `offline` is set, contacts no cluster.
 [[nodiscard]] Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std::string& cell,
                                 bool offline);
 

@@ -16,9 +16,9 @@ JsonObject as_object(const Explanation& entry) {
   JsonObject object = json_object();
   object.set("code", std::string(entry.code));
   object.set("name", std::string(entry.name));
-  object.set("meaning", std::string(entry.meaning));
-  object.set("why", std::string(entry.why));
-  object.set("todo", entry.advice());
+  object.set("summary", std::string(entry.meaning));
+  object.set("cause", std::string(entry.why));
+  object.set("remedy", entry.advice());
   return object;
 }
 
@@ -29,13 +29,13 @@ const Explanation& wanted(const std::string& code) {
     codes.emplace_back(each.code);
     codes.emplace_back(each.name);
   }
-  throw CommandFailed({fmt::format("there is no code '{}'", code), "", "",
-                       fmt::format("Did you mean {}? `vow explain` lists them all.", nearest(code, codes)),
+  throw CommandFailed({fmt::format("unknown error code '{}'", code), "", "",
+                       fmt::format("Did you mean {}? `vow explain` lists all codes.", nearest(code, codes)),
                        "VOW-4005"});
 }
 
 Exit explain_all(const Context& context) {
-  Table table({"CODE", "NAME", "MEANING"});
+  Table table({"CODE", "NAME", "SUMMARY"});
   Poco::JSON::Array list;
   for (const Explanation& each : explanations()) {
     table.row({std::string(each.code), std::string(each.name), std::string(each.meaning)});
@@ -53,7 +53,7 @@ Exit explain(const Context& context, const std::string& code) {
   if (context.as_json()) {
     context.out << pretty(as_object(entry));
   } else {
-    fmt::print(context.out, "{} {}\n{}\n\nWhy: {}\n\nWhat to do: {}\n", entry.code, entry.name, entry.meaning,
+    fmt::print(context.out, "{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", entry.code, entry.name, entry.meaning,
                entry.why, entry.advice());
   }
   return Exit::ok;
@@ -64,9 +64,9 @@ Exit explain(const Context& context, const std::string& code) {
 void add_explain(CLI::App& app, Context& context) {
   const auto code = std::make_shared<std::string>();
   CLI::App* verb =
-      add_verb(app, context, "explain", "Explains a code that stands in a message; all, without one",
+      add_verb(app, context, "explain", "Explain an error code, or list all codes",
                "vow explain VOW-2103", [&context, code] { return explain(context, *code); });
-  verb->add_option("code", *code, "a code, or a reason's name")->option_text("CODE");
+  verb->add_option("code", *code, "Error code or name")->option_text("CODE");
 }
 
 }  // namespace vow::cli

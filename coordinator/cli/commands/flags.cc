@@ -23,20 +23,20 @@ CLI::App* add_verb(CLI::App& parent, Context& context, const std::string& name, 
 CLI::App* add_group(CLI::App& parent, const std::string& name, const std::string& help) {
   CLI::App* group = parent.add_subcommand(name, help);
   group->require_subcommand(1);
-  group->footer("`vow help " + name + " SUBCOMMAND` shows a subcommand's flags and an example.");
+  group->footer("Run `vow help " + name + " SUBCOMMAND` for flags and examples.");
   return group;
 }
 
 std::chrono::milliseconds duration_of(const char* flag, const std::string& text) {
   const auto ms = parse_duration_ms(text);
   if (!ms)
-    throw CommandFailed({fmt::format("{} cannot be '{}'", flag, text), flag,
-                         "it must be a duration such as 10s", "", "VOW-4005"});
+    throw CommandFailed({fmt::format("invalid {} value '{}'", flag, text), flag,
+                         "expected a duration such as 10s", "", "VOW-4005"});
   return std::chrono::milliseconds(*ms);
 }
 
 CLI::App* as_admin_action(CLI::App* subcommand, Context& context) {
-  subcommand->add_option("--reason", context.reason, "required: why; recorded with who asked")
+  subcommand->add_option("--reason", context.reason, "Reason for the action, logged with your user name (required)")
       ->option_text("TEXT");
   return subcommand->group(admin_actions_heading);
 }

@@ -1,4 +1,4 @@
-// The flags that many verbs share, and how a verb is chosen.
+// Helpers for registering subcommands and their shared flags.
 #pragma once
 
 #include <chrono>
@@ -11,13 +11,13 @@
 
 namespace vow::cli {
 
-// A verb, and what it does. `example` is shown by its --help.
+// Adds a subcommand that executes `run`. Its help shows `example`.
 CLI::App* add_verb(CLI::App& parent, Context& context, const std::string& name, const std::string& help,
                    const std::string& example, std::function<Exit()> run);
-// A verb that only holds others: `vow tx`.
+// Adds a subcommand that only groups others, such as `vow tx`.
 CLI::App* add_group(CLI::App& parent, const std::string& name, const std::string& help);
 
-// The value of a flag that takes a duration.
+// Parses the value of a duration flag. Throws CommandFailed if it is invalid.
 [[nodiscard]] std::chrono::milliseconds duration_of(const char* flag, const std::string& text);
 
 // Adds --reason and marks the subcommand as an admin action, which is never suggested for a typo.

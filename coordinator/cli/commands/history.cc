@@ -56,9 +56,9 @@ std::string why_of(const wire::SagaShown& saga) {
   return fmt::format("{}: {}", last.step, last.text);
 }
 
-// The latest first, whether transaction or saga.
+// Lists transactions and sagas together, newest first.
 Table table_of(const wire::History& found) {
-  Table table({"ENDED", "WHAT", "ID", "NAME", "STATE", "WHY"});
+  Table table({"ENDED", "KIND", "ID", "NAME", "STATE", "REASON"});
   auto transaction = found.transactions.begin();
   auto saga = found.sagas.begin();
   while (transaction != found.transactions.end() || saga != found.sagas.end()) {
@@ -84,11 +84,11 @@ Exit search(const Context& context, const HistoryFlags& flags) {
     context.out << pretty(parse_json(api::to_json(past.found)));
   } else {
     const Table table = table_of(past.found);
-    context.out << (table.is_empty() ? "Nothing that has ended fits.\n" : table.text(context.colour));
+    context.out << (table.is_empty() ? "No history entries found.\n" : table.text(context.colour));
     if (past.found.since_ms != 0)
-      fmt::print(context.out, "Rollbacks and sagas are kept since {}", ago(past.found.since_ms));
+      fmt::print(context.out, "History of rollbacks and sagas starts {}", ago(past.found.since_ms));
     if (past.found.since_ms != 0 && past.found.commits_since_ms != 0)
-      fmt::print(context.out, ", commits since {}", ago(past.found.commits_since_ms));
+      fmt::print(context.out, "; history of commits starts {}", ago(past.found.commits_since_ms));
     if (past.found.since_ms != 0) context.out << ".\n";
   }
   for (const std::string& each : past.remarks) context.report({each});
@@ -100,21 +100,21 @@ Exit search(const Context& context, const HistoryFlags& flags) {
 void add_history(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<HistoryFlags>();
   CLI::App* verb = add_verb(app, context, "history",
-                            "What has ended, as all members have it on their disks: transactions and sagas",
+                            "Search finished transactions and sagas on all members",
                             "vow history --name order --state rolled_back --since 24h",
                             [&context, flags] { return search(context, *flags); });
-  verb->add_option("--name", flags->name, "only those of this name");
+  verb->add_option("--name", flags->name, "Filter by name");
   verb->add_option(
       "--state", flags->state,
-      "only those that ended so: committed, rolled_back, forced; sagas: done, compensated, forced");
-  verb->add_option("--resource", flags->resource, "only those with a branch on it, or a step that it does");
+      "Filter by final state: committed, rolled_back or forced; for sagas completed, compensated or forced");
+  verb->add_option("--resource", flags->resource, "Filter by the resource of a branch or step");
   verb->add_option("--text", flags->text,
-                   "only those in which this occurs: in an error, an input, an output");
-  verb->add_option("--since", flags->since, "only what ended in this time, such as 24h");
-  verb->add_option("--until", flags->until, "only what had ended so long ago");
-  verb->add_option("--limit", flags->limit, "at most so many (100)");
-  verb->add_flag("--transactions", flags->only_transactions, "only transactions");
-  verb->add_flag("--sagas", flags->only_sagas, "only sagas");
+                   "Filter by text in an error, input or output");
+  verb->add_option("--since", flags->since, "Show entries newer than this duration, such as 24h");
+  verb->add_option("--until", flags->until, "Show entries older than this duration");
+  verb->add_option("--limit", flags->limit, "Maximum number of entries (default: 100)");
+  verb->add_flag("--transactions", flags->only_transactions, "Show only transactions");
+  verb->add_flag("--sagas", flags->only_sagas, "Show only sagas");
 }
 
 }  // namespace vow::cli

@@ -15,7 +15,7 @@
 namespace vow::cli {
 namespace {
 
-// As EX_TEMPFAIL of sysexits.h, and the number after it. Few commands exit with these themselves.
+// EX_TEMPFAIL from sysexits.h and the next code. Few commands use these themselves.
 constexpr auto exit_lock_busy = static_cast<Exit>(75);
 constexpr auto exit_lock_lost = static_cast<Exit>(76);
 
@@ -48,13 +48,13 @@ Exit list_locks(const Context& context, const LockFlags& flags) {
   request.prefix = flags.name;
   request.limit = flags.limit;
   const auto reply = context.client().call_leader("cannot list locks", calls::list_locks, request);
-  Table table({"LOCK", "STATE", "WHO", "ASKED", "TOKEN", "NOTE"});
+  Table table({"LOCK", "STATE", "OWNER", "REQUESTED", "TOKEN", "NOTE"});
   for (const wire::LockShown& lock : reply->locks) {
     for (const wire::LockRequestShown& each : lock.queue) table.row(lock_row(lock.name, each));
     if (lock.left_out != 0) table.row({lock.name, "", fmt::format("and {} more", lock.left_out), "", "", ""});
   }
-  std::string text = table.is_empty() ? "No such lock is held.\n" : table.text(context.colour);
-  if (std::ssize(reply->locks) == flags.limit) text += "There may be more: give a prefix, or --limit.\n";
+  std::string text = table.is_empty() ? "No locks found.\n" : table.text(context.colour);
+  if (std::ssize(reply->locks) == flags.limit) text += "The list may be truncated. Use a prefix or raise --limit.\n";
   context.print(reply.json, text);
   return Exit::ok;
 }
@@ -64,13 +64,13 @@ Exit revoke_lock(const Context& context, const LockFlags& flags) {
   request.name = flags.name;
   request.token = flags.token;
   context.print(
-      context.client().call("cannot revoke the lock " + flags.name, calls::revoke_lock, request).json,
-      "Its holder is being told. The lock is free once the holder has let go, or after the time of its "
-      "lease.\n");
+      context.client().call("cannot revoke lock " + flags.name, calls::revoke_lock, request).json,
+      "Lock revoked. It becomes available when the holder releases it or its lease expires.\n");
   return Exit::ok;
 }
 
-// A node that has just started may know them only once somebody leads.
+// Returns the members' client addresses. Waits for a leader, because a node that has just started may not
+// know them yet.
 std::vector<std::string> client_addresses(const Context& context, const std::string& what) {
   for (int attempt = 0; attempt < 200; ++attempt) {
     std::vector<std::string> all;
@@ -80,14 +80,14 @@ std::vector<std::string> client_addresses(const Context& context, const std::str
     if (!all.empty() && !cluster.leader.empty()) return all;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
-  throw CommandFailed({what, "", "no node leads", "See `vow cluster status`.", "VOW-3002"});
+  throw CommandFailed({what, "", "the cluster has no leader", "See `vow cluster status`.", "VOW-3002"});
 }
 
 Exit run_with_lock(const Context& context, const LockFlags& flags) {
   if (context.command.empty())
-    throw CommandFailed({"no command is given", "vow lock run", "",
-                         "Write it after two dashes: vow lock run NAME -- COMMAND", "VOW-4005"});
-  const std::string what = "cannot take the lock " + flags.name;
+    throw CommandFailed({"missing command", "vow lock run", "",
+                         "Usage: vow lock run NAME -- COMMAND", "VOW-4005"});
+  const std::string what = "cannot acquire lock " + flags.name;
   lock_options how{
       .wait = flags.wait.empty() ? std::chrono::milliseconds::max() : duration_of("--wait", flags.wait),
       .shared = flags.shared,
@@ -99,7 +99,7 @@ Exit run_with_lock(const Context& context, const LockFlags& flags) {
   try {
     client of_cell(options);
     const lock held = of_cell.lock(flags.name, how);
-    // Others can have the lock a tenth of the lease after it is lost here.
+    // Another client can acquire the lock a tenth of the lease TTL after it is lost here.
     if (const auto status = run_while_held(held, context.command, context.environment, options.lease / 20))
       return static_cast<Exit>(*status);
   } catch (const error& why) {
@@ -107,46 +107,46 @@ Exit run_with_lock(const Context& context, const LockFlags& flags) {
     throw CommandFailed({what, "", cleaned(why.about().what), why.hint(), why.code()},
                         is_busy ? exit_lock_busy : Exit::error);
   }
-  throw CommandFailed({fmt::format("the lock {} was lost while {} ran, which has been ended", flags.name,
+  throw CommandFailed({fmt::format("lock {} was lost and {} was terminated", flags.name,
                                    context.command.front()),
-                       "", "the lease was not renewed in time, or an operator has released the lock",
-                       "check how far the command has come before it runs again", "VOW-5043"},
+                       "", "the lease was not renewed in time, or an operator revoked the lock",
+                       "Check how far the command got before running it again.", "VOW-5043"},
                       exit_lock_lost);
 }
 
 }  // namespace
 
 void add_locks(CLI::App& app, Context& context) {
-  CLI::App* group = add_group(app, "lock", "Named locks: who holds them, and commands that run under one");
+  CLI::App* group = add_group(app, "lock", "Manage named locks");
   const auto flags = std::make_shared<LockFlags>();
   const auto verb = [&](const char* name, const char* help, const char* example, auto run) {
     return add_verb(*group, context, name, help, example,
                     [&context, flags, run] { return run(context, *flags); });
   };
 
-  CLI::App* listed = verb("list", "Lists locks, with those who hold them and those who wait",
+  CLI::App* listed = verb("list", "List locks with their holders and waiters",
                           "vow lock list account/", list_locks);
-  listed->add_option("prefix", flags->name, "only those whose names begin so")->option_text("PREFIX");
-  listed->add_option("--limit", flags->limit, "at most so many (100)");
+  listed->add_option("prefix", flags->name, "Filter by name prefix")->option_text("PREFIX");
+  listed->add_option("--limit", flags->limit, "Maximum number of locks (default: 100)");
 
   CLI::App* run =
-      verb("run", "Runs a command while it holds a lock, and ends the command if the lock is lost",
+      verb("run", "Run a command while holding a lock; terminate it if the lock is lost",
            "vow lock run backup --wait 0s -- ./backup.sh", run_with_lock);
   run->add_option("name", flags->name,
-                  "the lock. The command finds VOW_LOCK and VOW_LOCK_TOKEN in its environment. Its exit "
-                  "status is passed on; 75: others held the lock, 76: the lock was lost")
+                  "Lock name. Sets VOW_LOCK and VOW_LOCK_TOKEN for the command and exits with its status, "
+                  "or with 75 if the lock is busy, 76 if it is lost")
       ->required()
       ->option_text("NAME -- COMMAND...");
-  run->add_option("--wait", flags->wait, "gives up after so long (never)");
-  run->add_flag("--shared", flags->shared, "others who ask for it shared may hold it too");
+  run->add_option("--wait", flags->wait, "Maximum time to wait for the lock (default: unlimited)");
+  run->add_flag("--shared", flags->shared, "Acquire the lock in shared mode");
   run->add_option("--lease", flags->lease,
-                  "the lock is lost after so long without an answer of the cluster (10s)");
-  run->add_option("--note", flags->note, "what it is for, as `vow lock list` shows");
+                  "Lease TTL; the lock is lost if the cluster is unreachable for this long (default: 10s)");
+  run->add_option("--note", flags->note, "Description shown by `vow lock list`");
 
-  CLI::App* revoked = verb("revoke", "Takes a lock away from its holder",
-                           "vow lock revoke backup --reason 'it hangs'", revoke_lock);
-  revoked->add_option("name", flags->name, "the lock")->required()->option_text("NAME");
-  revoked->add_option("--token", flags->token, "only if it is still held under this token");
+  CLI::App* revoked = verb("revoke", "Revoke a lock from its holder",
+                           "vow lock revoke backup --reason 'holder hangs'", revoke_lock);
+  revoked->add_option("name", flags->name, "Lock name")->required()->option_text("NAME");
+  revoked->add_option("--token", flags->token, "Revoke only if the lock is still held with this fencing token");
   as_admin_action(revoked, context);
 }
 

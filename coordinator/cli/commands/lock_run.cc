@@ -24,7 +24,7 @@ CommandFailed cannot_run(const std::string& program, int why) {
                        static_cast<Exit>(why == ENOENT ? 127 : 126));
 }
 
-// A process that kills the command when this one cannot, because it has died or stands still.
+// A child process that kills the command if this process dies or stalls.
 class Watchdog {
  public:
   struct Order {
@@ -46,12 +46,12 @@ class Watchdog {
   Watchdog(const Watchdog&) = delete;
   Watchdog& operator=(const Watchdog&) = delete;
 
-  // It replaces the last one.
+  // Replaces the previous deadline.
   void give(const Order& order) { ::send(ends_[1], &order, sizeof order, MSG_NOSIGNAL | MSG_DONTWAIT); }
 
  private:
   [[noreturn]] void watch() {
-    ::prctl(PR_SET_NAME, "lock-watchdog");  // `killall vow` must leave it
+    ::prctl(PR_SET_NAME, "lock-watchdog");  // so that `killall vow` does not match it
     sigset_t all;
     sigfillset(&all);
     ::sigprocmask(SIG_BLOCK, &all, nullptr);
@@ -71,14 +71,14 @@ class Watchdog {
   pid_t id_ = 0;
 };
 
-// The command, which leads a process group. One exists at a time.
+// The command's process group. Only one instance exists at a time.
 class ProcessGroup {
  public:
-  // The process waits for begin(), so that the watchdog can be told of it first.
+  // Forks a child that waits for begin(), so that the watchdog learns its PID first.
   ProcessGroup(std::vector<std::string>& command, const Environment& environment) {
     std::vector<std::string> variables;
     for (const auto& [name, value] : environment) variables.push_back(name + "=" + value);
-    std::signal(SIGCHLD, SIG_DFL);  // if it is ignored, no exit status is kept
+    std::signal(SIGCHLD, SIG_DFL);  // ignoring SIGCHLD would discard the exit status
     const std::vector<char*> arguments = pointers_to(command);
     const std::vector<char*> settings = pointers_to(variables);
     std::array<int, 2> ends{};
@@ -110,12 +110,13 @@ class ProcessGroup {
     ::send(to_child_, "", 1, MSG_NOSIGNAL);
     if (int why = 0; ::read(to_child_, &why, sizeof why) > 0) throw cannot_run(program, why);
   }
-  // A command that has tried to read the terminal is stopped, and would not act on the signal.
+  // Signals the group. SIGCONT follows because a command that reads from the terminal is stopped and would
+  // not handle the signal.
   static void send(int signal) {
     ::kill(-id, signal);
     ::kill(-id, SIGCONT);
   }
-  // Waits for it. The process stays a zombie, so that no other gets its id yet.
+  // Waits for the command to exit. Leaves it a zombie so that its PID is not reused yet.
   static int exit_status() {
     siginfo_t end{};
     while (::waitid(P_PID, static_cast<id_t>(id.load()), &end, WEXITED | WNOWAIT) < 0 && errno == EINTR) {
@@ -125,7 +126,7 @@ class ProcessGroup {
   static inline std::atomic<pid_t> id{0};
 
  private:
-  // What is ignored stays so, as under nohup.
+  // Installs `handler`. Ignored signals stay ignored, as nohup requires.
   static void handle_signals(void (*handler)(int)) {
     for (const int each : {SIGINT, SIGTERM, SIGHUP})
       if (std::signal(each, handler) == SIG_IGN) std::signal(each, SIG_IGN);
@@ -169,7 +170,7 @@ std::optional<int> run_while_held(const lock& held, std::vector<std::string> com
   while (!changed.wait_for(guard, held.lost(), grace / 2, has_ended) && held.is_held()) extend();
   if (held.is_held()) return status;
   ProcessGroup::send(SIGTERM);
-  std::this_thread::sleep_for(grace);  // also if the command has ended: its children may still clean up
+  std::this_thread::sleep_for(grace);  // even if the command has exited, its children may still be cleaning up
   ProcessGroup::send(SIGKILL);
   return std::nullopt;
 }

@@ -12,9 +12,10 @@
 
 namespace vow::cli {
 
-// Returns the exit status, as a shell would; none if the lock was lost. The command runs in a process group of its own, which
-// is then sent SIGTERM, and SIGKILL after `grace`. The group is also killed when the command has ended, and if this process
-// dies or stands still past its lease. SIGINT, SIGTERM and SIGHUP are passed on to it.
+// Returns the command's exit status as a shell would, or nullopt if the lock was lost. The command runs in
+// its own process group, which receives SIGTERM when the lock is lost and SIGKILL after `grace`. The group is
+// also killed when the command exits, and if this process dies or stalls past its lease. SIGINT, SIGTERM and
+// SIGHUP are forwarded.
 [[nodiscard]] std::optional<int> run_while_held(const lock& held, std::vector<std::string> command,
                                                 Environment environment, std::chrono::milliseconds grace);
 

@@ -10,16 +10,16 @@ namespace vow::cli {
 namespace {
 
 void print_resources(const Context& context, const std::vector<wire::ResourceShown>& resources) {
-  Table table({"RESOURCE", "INSTANCES", "BACKLOG", "FAILING", "OLDEST", "DONE"});
+  Table table({"RESOURCE", "INSTANCES", "BACKLOG", "FAILING", "OLDEST", "COMPLETED"});
   for (const wire::ResourceShown& each : resources) {
     table.row({each.resource, std::to_string(each.instances), std::to_string(each.backlog),
                std::to_string(each.failing), about(each.oldest_ms), std::to_string(each.done)});
   }
-  context.out << (table.is_empty() ? "No resource is served.\n" : table.text(context.colour));
+  context.out << (table.is_empty() ? "No resources found.\n" : table.text(context.colour));
 }
 
 void print_sessions(const Context& context, const std::vector<wire::SessionShown>& sessions) {
-  Table table({"SESSION", "PROCESS", "SERVES", "POLLING", "SILENT", "IN FLIGHT", "QUEUED"});
+  Table table({"SESSION", "PROCESS", "RESOURCES", "POLLING", "IDLE", "IN FLIGHT", "QUEUED"});
   for (const wire::SessionShown& each : sessions) {
     std::string serves;
     for (const wire::Served& served : each.serves) serves += (serves.empty() ? "" : " ") + served.resource;
@@ -27,7 +27,7 @@ void print_sessions(const Context& context, const std::vector<wire::SessionShown
     table.row({std::to_string(each.session), each.process, serves, each.polling ? "yes" : "no",
                about(each.silent_ms), std::to_string(each.in_flight), std::to_string(each.queued)});
   }
-  context.out << "\n" << (table.is_empty() ? "No process is connected.\n" : table.text(context.colour));
+  context.out << "\n" << (table.is_empty() ? "No sessions found.\n" : table.text(context.colour));
 }
 
 std::string troubles_of(const std::vector<wire::ResourceShown>& resources) {
@@ -35,10 +35,10 @@ std::string troubles_of(const std::vector<wire::ResourceShown>& resources) {
   for (const wire::ResourceShown& each : resources) {
     const std::string name = cleaned(each.resource);
     if (each.backlog > 0 && each.instances == 0)
-      troubles += fmt::format("{} commands wait for {}, and no process serves it.\n", each.backlog, name);
+      troubles += fmt::format("{} commands are queued for {}, but no process serves it.\n", each.backlog, name);
     if (each.failing > 0)
       troubles +=
-          fmt::format("{} commands for {} failed and are repeated: see `vow tx list --resource {}`.\n",
+          fmt::format("{} commands for {} failed and are being retried. See `vow tx list --resource {}`.\n",
                       each.failing, name, name);
   }
   return troubles;
@@ -65,7 +65,7 @@ Exit participants(const Context& context) {
 
 void add_participants(CLI::App& app, Context& context) {
   add_verb(app, context, "participants",
-           "Resources with their backlog, and the processes that serve them (exit 2 if one lags)",
+           "List resources, their backlogs and sessions (exit 2 if delivery is failing)",
            "vow participants -o json", [&context] { return participants(context); });
 }
 

@@ -11,8 +11,8 @@ Exit serve_with(const Context& context, const ConfigFlags& flags, const ServeFun
   const server::ServeConfig config = effective_config(context, flags).config;
   if (config.node.data.empty()) {
     throw CommandFailed(
-        {"node.data is not set", "", "the node would not know where to keep what it must not forget",
-         "Set it to a directory that outlives the process, or try `vow serve --dev`.", "VOW-1005"});
+        {"node.data is not set", "", "the node needs a data directory",
+         "Set it to a directory on persistent storage, or use `vow serve --dev`.", "VOW-1005"});
   }
   return static_cast<Exit>(serve(config));
 }
@@ -22,7 +22,7 @@ Exit serve_with(const Context& context, const ConfigFlags& flags, const ServeFun
 void add_serve(CLI::App& app, Context& context, ServeFunction serve) {
   const auto flags = std::make_shared<ConfigFlags>();
   CLI::App* verb =
-      add_verb(app, context, "serve", "Runs a coordinator node until it is told to end (SIGTERM)",
+      add_verb(app, context, "serve", "Run a coordinator node",
                "vow serve --dev\n  vow serve --config /etc/vow/vow.toml --client.threads 4",
                [&context, flags, serve = std::move(serve)] { return serve_with(context, *flags, serve); });
   add_config_flags(*verb, *flags);

@@ -13,7 +13,7 @@ void print_finding(std::ostream& out, const wire::Finding& finding) {
     if (!text.empty()) fmt::print(out, "{}{}\n", before, cleaned(text));
   };
   line(finding.critical ? "critical  " : "warning   ", finding.what);
-  line("          The last error: ", finding.error);
+  line("          Last error: ", finding.error);
   line("          ", finding.advice);
   line("          vow tx show ", finding.xid);
   line("          vow saga show ", finding.saga);
@@ -27,12 +27,12 @@ Exit show_findings(const Context& context) {
     context.out << pretty(status.json);
   } else {
     for (const wire::Finding& each : status->findings) print_finding(context.out, each);
-    if (status->has_more) context.out << "More needs attention than is listed here.\n";
+    if (status->has_more) context.out << "More findings were omitted.\n";
     if (status->leading)
       fmt::print(context.out, "{}Unfinished transactions: {}. Running sagas: {}.\n",
-                 is_well ? "All is well. " : "", status->transactions, status->sagas);
+                 is_well ? "No problems found. " : "", status->transactions, status->sagas);
     else
-      context.out << "No leader has answered, so nothing is known of transactions and participants.\n";
+      context.out << "No leader responded; the state of transactions and participants is unknown.\n";
   }
   return is_well ? Exit::ok : Exit::degraded;
 }
@@ -41,7 +41,7 @@ Exit show_findings(const Context& context) {
 
 void add_status(CLI::App& app, Context& context) {
   add_verb(app, context, "status",
-           "Says what needs attention, and what to do about it (exit 2 if something does)",
+           "Show current problems and their remedies (exit 2 if there are any)",
            "vow status --endpoints vow-1:7480", [&context] { return show_findings(context); });
 }
 

@@ -41,14 +41,14 @@ Exit list(const Context& context, const TransactionFlags& flags) {
   const Client client = context.client();
   auto reply = client.call_leader("cannot list transactions", calls::list_transactions, request);
   add_names(client, reply.node, reply.body.transactions);
-  Table table({"XID", "NAME", "STATE", "BEGUN", "BRANCHES", "WAITING FOR"});
+  Table table({"XID", "NAME", "STATE", "STARTED", "BRANCHES", "BLOCKED ON"});
   for (const wire::TransactionShown& each : reply->transactions)
     table.row({each.xid, each.name, each.state, ago(each.begun_ms), std::to_string(each.branches.size()),
                each.waiting_for});
-  context.print(reply.json, table.is_empty() ? "No transaction fits.\n" : table.text(context.colour));
+  context.print(reply.json, table.is_empty() ? "No transactions found.\n" : table.text(context.colour));
   if (reply->leading) return Exit::ok;
   context.report(
-      {fmt::format("the node at {} does not lead and cannot see open transactions: this list is partial",
+      {fmt::format("partial list: the node at {} is not the leader and does not see open transactions",
                    to_string(reply.node))});
   return Exit::degraded;
 }
@@ -59,7 +59,7 @@ Exit show(const Context& context, const TransactionFlags& flags) {
   return transaction->state == "unknown" ? Exit::unknown : Exit::ok;
 }
 
-// A watcher is told again when this text changes. It contains no times, since they alone are no news.
+// Returns the fields whose change `watch` reports. Times are excluded because they always change.
 std::string news_of(const wire::TransactionShown& transaction) {
   std::string news = transaction.state;
   for (const wire::BranchShown& branch : transaction.branches)
@@ -67,7 +67,7 @@ std::string news_of(const wire::TransactionShown& transaction) {
   return news;
 }
 
-// One line whenever something changes.
+// Prints one line per change until the transaction finishes.
 Exit watch(const Context& context, const TransactionFlags& flags) {
   wire::Transaction request;
   request.xid = resolve_xid(context, flags.xid, IdUse::query);
@@ -86,7 +86,7 @@ Exit watch(const Context& context, const TransactionFlags& flags) {
     }
     if (is_over(reply.body)) return Exit::ok;
     if (std::chrono::steady_clock::now() + interval > end) {
-      context.report({fmt::format("transaction {} is not over after {}", request.xid, flags.timeout)});
+      context.report({fmt::format("transaction {} has not finished after {}", request.xid, flags.timeout)});
       return is_decided(reply->state) ? Exit::degraded : Exit::unknown;
     }
     std::this_thread::sleep_for(interval);
@@ -98,7 +98,7 @@ Exit retry(const Context& context, const TransactionFlags& flags) {
   request.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
   context.print(
       context.client().call("cannot retry transaction " + request.xid, calls::retry_branches, request).json,
-      fmt::format("Its branches are being tried again. See: vow tx watch {}\n", request.xid));
+      fmt::format("Retry scheduled. See: vow tx watch {}\n", request.xid));
   return Exit::ok;
 }
 
@@ -127,7 +127,7 @@ Exit roll_back(const Context& context, const TransactionFlags& flags) {
   question.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
   const std::string what = "cannot roll back transaction " + question.xid;
   const Client client = context.client();
-  // A rollback is idempotent, so only a prior query tells whether the transaction was already rolled back.
+  // A rollback is idempotent, so only a prior query shows whether the transaction was already rolled back.
   auto reply = client.call(what, calls::outcome, question);
   const bool was_open = reply->verdict == wire::Verdict::open;
   if (was_open) {
@@ -147,9 +147,9 @@ Exit roll_back(const Context& context, const TransactionFlags& flags) {
 
 Exit resolve_branch(const Context& context, const TransactionFlags& flags) {
   if (flags.committed == flags.rolled_back) {
-    throw CommandFailed({"cannot resolve a branch without knowing what became of it", "",
+    throw CommandFailed({"cannot resolve a branch without an outcome", "",
                          "exactly one of --committed and --rolled-back must be given",
-                         "Look into the branch's database first: this records what you found there.",
+                         "Check the branch's database first; this command only records the outcome.",
                          "VOW-4005"});
   }
   auto request = context.admin_request<wire::Force>("resolve a branch");
@@ -167,7 +167,7 @@ Exit resolve_branch(const Context& context, const TransactionFlags& flags) {
 }  // namespace
 
 void add_transactions(CLI::App& app, Context& context) {
-  CLI::App* tx = add_group(app, "tx", "Transactions: what they wait for, and what can be done");
+  CLI::App* tx = add_group(app, "tx", "Inspect and manage transactions");
   const auto flags = std::make_shared<TransactionFlags>();
   const auto verb = [&](const char* name, const char* help, const char* example,
                         Exit (*run)(const Context&, const TransactionFlags&)) {
@@ -175,49 +175,48 @@ void add_transactions(CLI::App& app, Context& context) {
                     [&context, flags, run] { return run(context, *flags); });
   };
   const auto with_xid = [&](CLI::App* added) {
-    added->add_option("xid", flags->xid, "the transaction's ID, or its last characters")
+    added->add_option("xid", flags->xid, "Transaction ID or a unique suffix")
         ->required()
         ->option_text("XID");
     return added;
   };
 
   CLI::App* listed =
-      verb("list", "Lists transactions, open ones first", "vow tx list --state committing", list);
+      verb("list", "List transactions, open ones first", "vow tx list --state committing", list);
   listed->add_option(
       "--state", flags->state,
-      "only these: open, preparing, deciding, committing, committed, rolling_back, rolled_back");
-  listed->add_option("--resource", flags->resource, "only those with a branch on this resource");
-  listed->add_option("--limit", flags->limit, "at most so many (100)");
+      "Filter by state: open, preparing, deciding, committing, committed, rolling_back or rolled_back");
+  listed->add_option("--resource", flags->resource, "Filter by the resource of a branch");
+  listed->add_option("--limit", flags->limit, "Maximum number of transactions (default: 100)");
 
-  with_xid(verb("show", "Says what a transaction waits for, and why",
+  with_xid(verb("show", "Show a transaction's state, branches and errors",
                 "vow tx show 0p3k2e00001g8002nq4v6s1f00g000001000000a", show));
   CLI::App* watched =
-      with_xid(verb("watch", "Says so again whenever it changes, until it is over",
+      with_xid(verb("watch", "Print state changes until a transaction finishes",
                     "vow tx watch 0p3k2e00001g8002nq4v6s1f00g000001000000a --timeout 5m", watch));
   watched->add_option("--timeout", flags->timeout,
-                      "how long (60s); then the exit status is 2, or 3 if nothing is decided");
-  watched->add_option("--interval", flags->interval, "how often to look (500ms)");
+                      "Maximum time to watch; then exit 2 if decided, 3 if not (default: 60s)");
+  watched->add_option("--interval", flags->interval, "Polling interval (default: 500ms)");
 
   CLI::App* retried =
-      with_xid(verb("retry", "Tries failing branches again at once",
+      with_xid(verb("retry", "Retry failing branches immediately",
                     "vow tx retry 0p3k2e00001g8002nq4v6s1f00g000001000000a --reason 'disk replaced'", retry));
   as_admin_action(retried, context);
 
   CLI::App* rolled_back = with_xid(
-      verb("rollback", "Rolls back an open transaction (exit 1 if it is already committed)",
+      verb("rollback", "Roll back an open transaction (exit 1 if it is already committed)",
            "vow tx rollback 0p3k2e00001g8002nq4v6s1f00g000001000000a --reason 'client hangs'", roll_back));
   as_admin_action(rolled_back, context);
 
   CLI::App* resolved = with_xid(verb(
-      "resolve", "Records what became of a branch that cannot finish, after you ended it in its database",
-      "vow tx resolve 0p3k2e00001g8002nq4v6s1f00g000001000000a 2 --committed --reason 'database lost, booked "
-      "by hand'",
+      "resolve", "Record the outcome of a stuck branch after finishing it manually in its database",
+      "vow tx resolve 0p3k2e00001g8002nq4v6s1f00g000001000000a 2 --committed --reason 'applied manually'",
       resolve_branch));
-  resolved->add_option("branch", flags->branch, "its name, as `vow tx show` has it")
+  resolved->add_option("branch", flags->branch, "Branch name, as shown by `vow tx show`")
       ->required()
       ->option_text("BRANCH");
-  resolved->add_flag("--committed", flags->committed, "its work is in the database");
-  resolved->add_flag("--rolled-back", flags->rolled_back, "its work is not in the database");
+  resolved->add_flag("--committed", flags->committed, "The branch's changes are in the database");
+  resolved->add_flag("--rolled-back", flags->rolled_back, "The branch's changes are not in the database");
   as_admin_action(resolved, context);
 }
 

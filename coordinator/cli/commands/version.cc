@@ -12,12 +12,12 @@ Exit print_version(const Context& context) {
   JsonObject object = json_object();
   object.set("version", VOW_VERSION);
   object.set("records", records);
-  context.print(object, fmt::format("vow {}, records of version {}\n", VOW_VERSION, records));
+  context.print(object, fmt::format("vow {}, record version {}\n", VOW_VERSION, records));
   return Exit::ok;
 }
 
 void add_version(CLI::App& app, Context& context) {
-  add_verb(app, context, "version", "Shows this program's version", "vow version -o json",
+  add_verb(app, context, "version", "Show the version", "vow version -o json",
            [&context] { return print_version(context); });
 }
 

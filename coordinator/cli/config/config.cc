@@ -23,7 +23,8 @@ bool starts_with(std::string_view text, std::string_view prefix) {
   return text.substr(0, prefix.size()) == prefix;
 }
 
-// NAME_SERVICE_HOST, NAME_PORT, NAME_PORT_7400_TCP_ADDR, ...: set for every service that stands beside ours.
+// Matches NAME_SERVICE_HOST, NAME_PORT, NAME_PORT_7400_TCP_ADDR and so on, which Kubernetes sets for every
+// service in the namespace.
 bool is_from_kubernetes(std::string_view variable) {
   if (variable.find("_SERVICE_HOST") != std::string_view::npos) return true;
   if (variable.find("_SERVICE_PORT") != std::string_view::npos) return true;
@@ -41,21 +42,21 @@ bool is_in_a_section_of_ours(std::string_view variable) {
 
 Complaint unknown_key(const Given& given) {
   return {
-      fmt::format("there is no key {}", given.key), given.origin, "",
-      fmt::format("Did you mean {}? docs/configuration.md lists them all.", nearest(given.key, key_names())),
+      fmt::format("unknown setting {}", given.key), given.origin, "",
+      fmt::format("Did you mean {}? See docs/configuration.md.", nearest(given.key, key_names())),
       "VOW-1002"};
 }
 
 Complaint bad_value(const Key& key, const Given& given) {
-  return {fmt::format("{} cannot be '{}'", given.key, given.value), given.origin,
-          fmt::format("it must be {}", allowed(key)), fmt::format("Its default is '{}'.", key.fallback),
+  return {fmt::format("invalid {} value '{}'", given.key, given.value), given.origin,
+          fmt::format("expected {}", allowed(key)), fmt::format("The default is '{}'.", key.fallback),
           "VOW-1003"};
 }
 
-// Stores the policy of one resource, which has no entry of its own in the list of keys.
+// Stores a per-resource policy, which has no entry in config_keys().
 std::optional<Complaint> take_policy(const Given& given, std::string_view resource,
                                      server::ServeConfig& config) {
-  const Key& key = *find_key("delivery.policy");
+  const Key& key = *find_key("delivery.default_policy");
   std::string policy;
   if (!assign(key, given.value, &policy)) return bad_value(key, given);
   config.delivery.policy_of[std::string(resource)] = policy;
@@ -70,8 +71,8 @@ void must_be_dialled(const char* section, const Endpoint& address, std::vector<C
   if (!address.is_any()) return;
   found.push_back(contradiction(
       fmt::format("{}.advertise is not set", section),
-      fmt::format("{}.listen is {}, which no other member can dial", section, to_string(address)),
-      fmt::format("Set {}.advertise to the address by which others reach this node.", section)));
+      fmt::format("{}.listen is {}, which other members cannot connect to", section, to_string(address)),
+      fmt::format("Set {}.advertise to the address at which others reach this node.", section)));
 }
 
 }  // namespace
@@ -91,15 +92,15 @@ ParsedFile given_by(const Environment& environment) {
     if (!starts_with(variable, "VOW_") || is_from_kubernetes(variable)) continue;
     const std::string meant = nearest(variable, variables);
     if (!is_in_a_section_of_ours(variable) && edits_between(variable, meant) > 2) continue;
-    parsed.complaints.push_back({fmt::format("there is no variable {}", variable), "environment", "",
-                                 fmt::format("Did you mean {}? Unset it otherwise.", meant), "VOW-1002"});
+    parsed.complaints.push_back({fmt::format("unknown environment variable {}", variable), "environment", "",
+                                 fmt::format("Did you mean {}? If not, unset it.", meant), "VOW-1002"});
   }
   return parsed;
 }
 
 Result<EffectiveConfig, std::vector<Complaint>> resolve(const std::vector<Given>& given) {
   std::vector<Complaint> complaints;
-  std::map<std::string, Given> in_force;  // later ones outweigh
+  std::map<std::string, Given> in_force;  // later settings override earlier ones
   for (const Given& each : given) {
     if (find_key(each.key) == nullptr && resource_of_policy_key(each.key).empty())
       complaints.push_back(unknown_key(each));
@@ -142,20 +143,20 @@ std::vector<Complaint> contradictions(const server::ServeConfig& config) {
   }
   if (config.raft.heartbeat_ticks * 2 >= config.raft.election_ticks) {
     found.push_back(contradiction(
-        fmt::format("raft.heartbeat_ticks {} does not go with raft.election_ticks {}",
+        fmt::format("raft.heartbeat_ticks {} is too large for raft.election_ticks {}",
                     config.raft.heartbeat_ticks, config.raft.election_ticks),
-        "one late heartbeat would already cause an election", "Keep it under half of raft.election_ticks."));
+        "a single late heartbeat would trigger an election", "Set it to less than half of raft.election_ticks."));
   }
   if (config.transactions.timeout_default_ms > config.transactions.timeout_max_ms) {
     found.push_back(contradiction("transactions.timeout_default is longer than transactions.timeout_max",
-                                  "a transaction that names no time-out would always be refused",
-                                  "Raise the second or lower the first."));
+                                  "every transaction that uses the default timeout would be rejected",
+                                  "Raise the maximum or lower the default."));
   }
   const auto& initial = config.cluster.initial;
   if (config.cluster.join && !initial.empty()) {
-    found.push_back(contradiction("cluster.join and cluster.initial exclude each other",
-                                  "a node either founds a cluster or waits to be added to one",
-                                  "Founders have cluster.initial; a later member has cluster.join = true."));
+    found.push_back(contradiction("cluster.join and cluster.initial are mutually exclusive",
+                                  "a node either bootstraps a new cluster or joins an existing one",
+                                  "Set cluster.initial on the initial members and cluster.join on nodes added later."));
   }
   if (config.cluster.join || initial.size() > 1) {
     must_be_dialled("client", config.client.advertise, found);
@@ -163,10 +164,10 @@ std::vector<Complaint> contradictions(const server::ServeConfig& config) {
     must_be_dialled("http", config.http.advertise, found);
   }
   if (!initial.empty() && std::find(initial.begin(), initial.end(), config.peer.advertise) == initial.end()) {
-    found.push_back(contradiction("cluster.initial does not name this node",
-                                  fmt::format("its own peer address, {}, is not among {}",
+    found.push_back(contradiction("cluster.initial does not include this node",
+                                  fmt::format("its peer address {} is not in {}",
                                               to_string(config.peer.advertise), to_string(initial)),
-                                  "Set peer.advertise to this node's address exactly as the list has it."));
+                                  "Set peer.advertise to this node's address exactly as it appears in the list."));
   }
   return found;
 }

@@ -1,4 +1,4 @@
-// Makes the configuration in force from what was given: first from flags, then variables, the file, defaults.
+// Resolves the effective configuration. Precedence: flags, environment variables, the file, defaults.
 #pragma once
 
 #include <map>
@@ -17,7 +17,7 @@ using Environment = std::map<std::string, std::string>;
 struct Setting {
   std::string key;
   std::string value;
-  std::string origin;  // "default" if nobody gave it
+  std::string origin;  // "default" if the setting was not specified
 };
 
 struct EffectiveConfig {
@@ -25,15 +25,14 @@ struct EffectiveConfig {
   std::vector<Setting> settings;  // every key, in the order of config_keys()
 };
 
-// The variables that set keys. There is a complaint for a variable that sets no key but looks like one of
-// Vow's: it has the name of a section, or a typing error. VOW_SERVICE_HOST and its like are ignored:
-// Kubernetes sets them.
+// Returns the settings in the environment. An unknown VOW_ variable is an error if it has a section's prefix
+// or looks like a typo. Variables that Kubernetes sets, such as VOW_SERVICE_HOST, are ignored.
 [[nodiscard]] ParsedFile given_by(const Environment& environment);
 
-// Reports all errors, not only the first. `given` is in ascending order of weight: file, variables, flags.
+// Returns the configuration, or all of its errors. `settings` is in ascending order of precedence.
 [[nodiscard]] Result<EffectiveConfig, std::vector<Complaint>> resolve(const std::vector<Given>& given);
 
-// Complaints about values that are valid, but not together. `resolve` calls it.
+// Returns errors for individually valid settings that conflict. Called by `resolve`.
 [[nodiscard]] std::vector<Complaint> contradictions(const server::ServeConfig& config);
 
 }  // namespace vow::cli

@@ -73,8 +73,8 @@ ParsedFile parse_config_file(std::string_view text, std::string_view path) {
                                    "VOW-1001"});
     else if (earlier != parsed.given.end())
       parsed.complaints.push_back({fmt::format("{} is set twice", key), origin,
-                                   fmt::format("it was set at {} before", earlier->origin),
-                                   "Keep one of the two.", "VOW-1001"});
+                                   fmt::format("it was first set at {}", earlier->origin),
+                                   "Remove one of them.", "VOW-1001"});
     else
       parsed.given.push_back({key, *value, origin});
   }
@@ -82,10 +82,8 @@ ParsedFile parse_config_file(std::string_view text, std::string_view path) {
 }
 
 std::string to_toml(const std::string& key, const std::string& value) {
-  // `delivery.policy` is a value and so cannot also be a table. A quoted key avoids the conflict.
   if (const std::string_view resource = resource_of_policy_key(key); !resource.empty())
-    return fmt::format("delivery.{} = {}", toml_string(fmt::format("policy.{}", resource)),
-                       toml_string(value));
+    return fmt::format("delivery.policy.{} = {}", toml_string(std::string(resource)), toml_string(value));
   const Kind kind = find_key(key)->kind;
   if (kind == Kind::yes_no) return fmt::format("{} = {}", key, value);
   if (kind == Kind::count) return fmt::format("{} = {}", key, parse_number(value).value());

@@ -9,7 +9,7 @@
 
 namespace vow::cli {
 
-// One setting as somebody wrote it.
+// A setting before validation, with its source.
 struct Given {
   std::string key;
   std::string value;

@@ -24,143 +24,142 @@ constexpr std::string_view policies[] = {"round_robin",       "weighted",       
                                          "least_outstanding", "consistent_hash", "least_latency"};
 constexpr std::string_view levels[] = {"info", "warning", "error"};
 
-// The last members are bounds, then choices.
+// The optional trailing fields are the bounds and the choices.
 const Key keys[] = {
-    {"node.data", Kind::text, "", "directory for this node's data, on a disk that survives restarts",
+    {"node.data", Kind::text, "", "Data directory; must be on persistent storage",
      [](C& c) -> Target { return &c.node.data; }},
-    {"node.name", Kind::text, "", "display name in logs and in the member list; at most 128 bytes",
+    {"node.name", Kind::text, "", "Display name in logs and the member list; at most 128 bytes",
      [](C& c) -> Target { return &c.node.name; }},
 
-    {"client.listen", Kind::address, "127.0.0.1:7400", "address at which clients and participants connect",
+    {"client.listen", Kind::address, "127.0.0.1:7400", "Listen address for clients and participants",
      [](C& c) -> Target { return &c.client.listen; }},
-    {"client.advertise", Kind::address, "", "address that clients are told to use; empty: client.listen",
+    {"client.advertise", Kind::address, "", "Address advertised to clients; defaults to client.listen",
      [](C& c) -> Target { return &c.client.advertise; }},
-    {"client.threads", Kind::count, "2", "threads that read and write clients' connections",
+    {"client.threads", Kind::count, "2", "Number of I/O threads for client connections",
      [](C& c) -> Target { return &c.client.threads; }, 1, 64},
     {"client.operators", Kind::yes_no, "false",
-     "accept changes by operators on this port too, not only by HTTP",
+     "Accept admin actions on the client port as well as over HTTP",
      [](C& c) -> Target { return &c.client.operators; }},
-    {"client.connections_max", Kind::count, "10000", "connections at a time; further ones are closed at once",
+    {"client.connections_max", Kind::count, "10000", "Maximum number of client connections; further ones are rejected",
      [](C& c) -> Target { return &c.client.connections_max; }, 1, million},
-    {"client.frame_bytes_max", Kind::size, "4MiB", "largest request; a larger one closes its connection",
+    {"client.frame_bytes_max", Kind::size, "4MiB", "Maximum request size; a larger request closes its connection",
      [](C& c) -> Target { return &c.client.frame_bytes_max; }, 4 * kib, 64 * mib},
 
-    {"peer.listen", Kind::address, "127.0.0.1:7401", "address at which the other members connect",
+    {"peer.listen", Kind::address, "127.0.0.1:7401", "Listen address for traffic between members",
      [](C& c) -> Target { return &c.peer.listen; }},
     {"peer.advertise", Kind::address, "",
-     "address that the other members are told to use; empty: peer.listen",
+     "Address advertised to other members; defaults to peer.listen",
      [](C& c) -> Target { return &c.peer.advertise; }},
 
     {"http.listen", Kind::address, "127.0.0.1:7480",
-     "address for health checks, metrics, REST and the `vow` command line",
+     "Listen address for the HTTP API, health checks, metrics and the command line",
      [](C& c) -> Target { return &c.http.listen; }},
-    {"http.advertise", Kind::address, "", "address that others are told to use; empty: http.listen",
+    {"http.advertise", Kind::address, "", "Advertised HTTP address; defaults to http.listen",
      [](C& c) -> Target { return &c.http.advertise; }},
     {"http.connections_max", Kind::count, "10000",
-     "connections at a time; beyond that, idle ones are closed for new ones",
+     "Maximum number of HTTP connections; at the limit, idle ones are closed to admit new ones",
      [](C& c) -> Target { return &c.http.connections_max; }, 1, million},
 
     {"cluster.initial", Kind::addresses, "",
-     "peer addresses of all founding members, the same on each; empty: a single node",
+     "Peer addresses of the initial members, identical on each; leave empty for a single node",
      [](C& c) -> Target { return &c.cluster.initial; }},
-    {"cluster.join", Kind::yes_no, "false", "wait to be added to a running cluster (`vow cluster add`)",
+    {"cluster.join", Kind::yes_no, "false", "Wait to be added to an existing cluster with `vow cluster add`",
      [](C& c) -> Target { return &c.cluster.join; }},
 
-    {"raft.tick", Kind::duration, "50ms", "the time unit of the other raft settings",
+    {"raft.tick", Kind::duration, "50ms", "Tick interval, the time unit of the other Raft settings",
      [](C& c) -> Target { return &c.raft.tick_ms; }, 1, 10 * second},
     {"raft.election_ticks", Kind::count, "10",
-     "a follower calls an election after so many ticks without a leader, at random up to twice as many",
+     "Election timeout in ticks, randomized up to twice this value",
      [](C& c) -> Target { return &c.raft.election_ticks; }, 3, 1000},
     {"raft.heartbeat_ticks", Kind::count, "1",
-     "ticks between heartbeats of the leader; less than half of election_ticks",
+     "Heartbeat interval in ticks; must be less than half of raft.election_ticks",
      [](C& c) -> Target { return &c.raft.heartbeat_ticks; }, 1, 100},
     {"raft.write_ticks", Kind::count, "40",
-     "a leader hands over if its disk completes no write for so many ticks",
+     "Ticks without a completed disk write after which the leader gives up leadership",
      [](C& c) -> Target { return &c.raft.write_ticks; }, 10, 10'000},
 
-    {"log.snapshot_entries", Kind::count, "100000", "a snapshot is taken after so many log entries",
+    {"log.snapshot_entries", Kind::count, "100000", "Number of log entries that triggers a snapshot",
      [](C& c) -> Target { return &c.log.snapshot_entries; }, 100, 100 * million},
-    {"log.snapshot_bytes", Kind::size, "64MiB", "a snapshot is also taken after so much log",
+    {"log.snapshot_bytes", Kind::size, "64MiB", "Size of new log entries that triggers a snapshot",
      [](C& c) -> Target { return &c.log.snapshot_bytes; }, 64 * kib, 16 * gib},
     {"log.keep_entries", Kind::count, "10000",
-     "log entries that a snapshot leaves in place, for slow followers",
+     "Number of log entries retained after a snapshot so that slow followers can catch up",
      [](C& c) -> Target { return &c.log.keep_entries; }, 0, 100 * million},
-    {"log.level", Kind::choice, "info", "lowest severity of messages that are logged",
+    {"log.level", Kind::choice, "info", "Minimum severity of log messages",
      [](C& c) -> Target { return &c.log.level; }, 0, 0, levels},
-    {"log.dir", Kind::text, "", "directory for log files; empty: standard error",
+    {"log.dir", Kind::text, "", "Directory for log files; defaults to standard error",
      [](C& c) -> Target { return &c.log.dir; }},
 
-    {"transactions.timeout_default", Kind::duration, "60s", "time-out of transactions that set none",
+    {"transactions.timeout_default", Kind::duration, "60s", "Timeout for transactions that do not specify one",
      [](C& c) -> Target { return &c.transactions.timeout_default_ms; }, second, 72 * hour},
-    {"transactions.timeout_max", Kind::duration, "24h", "longest time-out that a transaction may have",
+    {"transactions.timeout_max", Kind::duration, "24h", "Maximum transaction timeout",
      [](C& c) -> Target { return &c.transactions.timeout_max_ms; }, second, 72 * hour},
     {"transactions.grace", Kind::duration, "60s",
-     "how long after its deadline a finished decision is kept in full; fixed when the cell is founded",
+     "Time after the deadline before a finished decision is compacted; fixed at cluster bootstrap",
      [](C& c) -> Target { return &c.transactions.grace_ms; }, second, 24 * hour},
     {"transactions.open_max", Kind::count, "200000",
-     "undecided transactions at a time; further ones are refused as overloaded",
+     "Maximum number of undecided transactions; further ones are rejected as overloaded",
      [](C& c) -> Target { return &c.transactions.open_max; }, 1, 100 * million},
     {"transactions.marks_max", Kind::count, "1000000",
-     "rolled back transactions that are remembered until their deadline; a session that has too many of them "
-     "is ended up to that moment",
+     "Maximum number of abort tombstones, each kept until its transaction's deadline; a session with too many "
+     "has its earlier transactions rolled back",
      [](C& c) -> Target { return &c.transactions.marks_max; }, 1, 100 * million},
     {"transactions.decisions_max", Kind::count, "20000000",
-     "committed transactions on record, until their deadline and the grace; one session may use as much as "
-     "it leaves free",
+     "Maximum number of commit decisions, each kept until its deadline plus the grace period; one session "
+     "may use at most as many as remain free",
      [](C& c) -> Target { return &c.transactions.decisions_max; }, 1, 1000 * million},
     {"transactions.undelivered_max", Kind::count, "4000000",
-     "committed transactions that a participant has not confirmed yet",
+     "Maximum number of committed transactions with unconfirmed branches",
      [](C& c) -> Target { return &c.transactions.undelivered_max; }, 1, 100 * million},
-    {"transactions.branches_max", Kind::count, "256", "branches of one transaction",
+    {"transactions.branches_max", Kind::count, "256", "Maximum number of branches per transaction",
      [](C& c) -> Target { return &c.transactions.branches_max; }, 1, 4096},
-    {"transactions.resources_max", Kind::count, "65536", "different resources in use at once",
+    {"transactions.resources_max", Kind::count, "65536", "Maximum number of distinct resources in use",
      [](C& c) -> Target { return &c.transactions.resources_max; }, 1, million},
 
-    {"delivery.policy", Kind::choice, "round_robin",
-     "how to choose an instance of a resource for a command; `delivery.policy.RESOURCE` for one resource",
+    {"delivery.default_policy", Kind::choice, "round_robin",
+     "Load-balancing policy for the instances of a resource; `delivery.policy.RESOURCE` overrides it",
      [](C& c) -> Target { return &c.delivery.policy; }, 0, 0, policies},
     {"delivery.backlog_max", Kind::count, "1000000",
-     "commands that wait for one resource; beyond that, votes for it are refused as overloaded",
+     "Maximum number of queued commands per resource; further votes for it are rejected as overloaded",
      [](C& c) -> Target { return &c.delivery.backlog_max; }, 1, 100 * million},
-    {"delivery.backoff_max", Kind::duration, "30s", "the longest pause before a failed command is repeated",
+    {"delivery.backoff_max", Kind::duration, "30s", "Maximum backoff before a failed command is retried",
      [](C& c) -> Target { return &c.delivery.backoff_max_ms; }, 50, hour},
     {"delivery.report_timeout", Kind::duration, "5s",
-     "a command is repeated if no result is reported for so long",
+     "Time to wait for a command's result before redelivering it",
      [](C& c) -> Target { return &c.delivery.report_timeout_ms; }, 100, hour},
-    {"delivery.in_flight_max", Kind::count, "10000", "commands that one session may work on at a time",
+    {"delivery.in_flight_max", Kind::count, "10000", "Maximum number of in-flight commands per session",
      [](C& c) -> Target { return &c.delivery.in_flight_max; }, 1, million},
 
-    {"sessions.expires_after", Kind::duration, "10s", "a session that is silent for so long ends",
+    {"sessions.expires_after", Kind::duration, "10s", "Idle time after which a session expires",
      [](C& c) -> Target { return &c.sessions.expires_after_ms; }, second, hour},
-    {"sessions.max", Kind::count, "10000", "sessions at a time",
+    {"sessions.max", Kind::count, "10000", "Maximum number of sessions",
      [](C& c) -> Target { return &c.sessions.max; }, 1, million},
 
     {"sagas.bytes_max", Kind::size, "1GiB",
-     "memory for the definitions, inputs and outputs of all sagas that run. Sagas that wait for one service, "
-     "or were "
-     "begun by one client, may take as much of it as they leave free; beyond that, none of these begins",
+     "Memory limit for the definitions, inputs and outputs of running sagas; the sagas of one service or "
+     "client may use at most as much as remains free, and further ones are rejected",
      [](C& c) -> Target { return &c.sagas.bytes_max; }, mib, 64 * gib},
     {"sagas.http_hosts", Kind::text, "",
-     "hosts to which sagas may send steps by HTTP, such as flights,hotels:8080; with --dev also this machine",
+     "Hosts that HTTP steps may call, such as flights,hotels:8080; --dev also allows the local machine",
      [](C& c) -> Target { return &c.sagas.http_hosts; }},
-    {"sagas.http_timeout", Kind::duration, "30s", "how long a service may take to answer such a request",
+    {"sagas.http_timeout", Kind::duration, "30s", "Timeout for the request of an HTTP step",
      [](C& c) -> Target { return &c.sagas.http_timeout_ms; }, 10, hour},
-    {"sagas.http_at_once_max", Kind::count, "1000", "such requests at a time, to one host",
+    {"sagas.http_at_once_max", Kind::count, "1000", "Maximum number of concurrent HTTP step requests per host",
      [](C& c) -> Target { return &c.sagas.http_at_once_max; }, 1, 100'000},
     {"locks.requests_max", Kind::count, "100000",
-     "named locks that are held or waited for. One lease may have as many as are left for the others",
+     "Maximum number of held and waiting lock requests; one lease may use at most as many as remain free",
      [](C& c) -> Target { return &c.locks.requests_max; }, 1, 1'000'000},
-    {"locks.leases_max", Kind::count, "10000", "leases: each process that takes named locks has one",
+    {"locks.leases_max", Kind::count, "10000", "Maximum number of leases; each process that uses named locks has one",
      [](C& c) -> Target { return &c.locks.leases_max; }, 1, 1'000'000},
 
     {"history.bytes_max", Kind::size, "1GiB",
-     "room on the disk for what has ended; commits, which are many, get half of it. 0: no history is kept",
+     "Disk space for the history, half of it for commits; 0 disables the history",
      [](C& c) -> Target { return &c.history.bytes_max; }, 0, 1024 * gib},
-    {"history.keep", Kind::duration, "720h", "what ended longer ago is removed from the history",
+    {"history.keep", Kind::duration, "720h", "Retention period of history entries",
      [](C& c) -> Target { return &c.history.keep_ms; }, minute, 100'000 * hour},
 
     {"memory.committed_bits", Kind::size, "64MiB",
-     "memory for the committed bits of dropped decisions; when it is full, the oldest are forgotten",
+     "Memory for the outcome bits of compacted decisions; when it is full, the oldest are forgotten",
      [](C& c) -> Target { return &c.memory.committed_bits_bytes; }, mib, 64 * gib},
 };
 
@@ -184,7 +183,7 @@ bool assign_yes_no(std::string_view text, Target target) {
   return true;
 }
 
-// An address may be left empty where empty is the default.
+// Stores an address. An empty value is allowed if the default is empty.
 bool assign_address(const Key& key, std::string_view text, Target target) {
   const auto endpoint = text.empty() && key.fallback.empty() ? Endpoint() : parse_endpoint(text);
   if (!endpoint) return false;
@@ -251,11 +250,11 @@ bool assign(const Key& key, std::string_view text, Target target) {
 std::string allowed(const Key& key) {
   switch (key.kind) {
     case Kind::text:
-      return "text";
+      return "a string";
     case Kind::yes_no:
       return "true or false";
     case Kind::count:
-      return "a whole number, " + bounds_in_words(key, plain);
+      return "an integer, " + bounds_in_words(key, plain);
     case Kind::size:
       return "a size such as 64MB or 1GiB, " + bounds_in_words(key, format_size);
     case Kind::duration:

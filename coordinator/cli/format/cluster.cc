@@ -19,7 +19,7 @@ std::string display_name(const wire::Member& member) {
 }
 
 std::string members_table(const wire::Cluster& cluster, bool colour) {
-  Table table({"NODE", "NAME", "ROLE", "PEER", "CLIENT", "HTTP", "BEHIND", "HEARD"});
+  Table table({"NODE", "NAME", "ROLE", "PEER", "CLIENT", "HTTP", "LAG", "REACHABLE"});
   for (const wire::Member& member : cluster.members) {
     const bool is_known = cluster.leading && member.node != cluster.leader;
     table.row({member.node, member.name, member.role, member.peer, member.client, member.http,
@@ -31,10 +31,10 @@ std::string members_table(const wire::Cluster& cluster, bool colour) {
 
 std::string cluster_warnings(const wire::Cluster& cluster) {
   if (cluster.leader.empty()) {
-    return "Nobody leads: a majority of the members must be up and reach one another. Nothing is decided "
-           "meanwhile.\n";
+    return "No leader: a majority of the voters must be running and connected. No transaction can commit until "
+           "then.\n";
   }
-  if (!cluster.leading) return "The leader did not answer; this is what a follower knows.\n";
+  if (!cluster.leading) return "The leader did not respond; showing a follower's view.\n";
   std::string troubles;
   std::size_t voters = 0;
   std::size_t voters_heard = 0;
@@ -44,14 +44,14 @@ std::string cluster_warnings(const wire::Cluster& cluster) {
     voters += is_voter ? 1 : 0;
     voters_heard += is_voter && is_heard ? 1 : 0;
     if (!is_heard) {
-      troubles += fmt::format("The leader does not hear from member {}, which {}.\n", display_name(member),
-                              is_voter ? "votes" : "learns");
+      troubles += fmt::format("Member {} is unreachable from the leader ({}).\n", display_name(member),
+                              is_voter ? "voter" : "learner");
     }
   }
   const std::size_t may_fail = voters_heard - std::min(voters_heard, voters / 2 + 1);
   if (voters_heard < voters) {
-    troubles += may_fail == 0 ? "No further member may fail: then nothing could be decided any more.\n"
-                              : fmt::format("{} more may fail.\n", may_fail);
+    troubles += may_fail == 0 ? "The cluster loses quorum if one more voter fails.\n"
+                              : fmt::format("Further voter failures tolerated: {}.\n", may_fail);
   }
   return troubles;
 }

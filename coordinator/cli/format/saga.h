@@ -1,4 +1,4 @@
-// What `vow saga show` says about a saga, made from the answer of /v1/sagas/{saga}.
+// Output of `vow saga show`.
 #pragma once
 
 #include <cstdint>

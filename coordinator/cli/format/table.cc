@@ -5,7 +5,7 @@
 namespace vow::cli {
 namespace {
 
-// As many columns as characters; bytes that continue one in UTF-8 take none.
+// Returns the number of UTF-8 code points.
 std::size_t width_of(std::string_view text) {
   return static_cast<std::size_t>(std::count_if(
       text.begin(), text.end(), [](char c) { return (static_cast<unsigned char>(c) & 0xc0) != 0x80; }));

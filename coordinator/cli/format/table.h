@@ -1,4 +1,4 @@
-// Text in columns, for people; and text made fit for a terminal.
+// Column-aligned tables and sanitization of terminal output.
 #pragma once
 
 #include <string>
@@ -12,14 +12,15 @@ class Table {
   explicit Table(std::vector<std::string> heads) : rows_{std::move(heads)} {}
   void row(std::vector<std::string> cells) { rows_.push_back(std::move(cells)); }
   [[nodiscard]] bool is_empty() const { return rows_.size() == 1; }
-  // One line for each row, the heads bold if `colour`. Cells are cleaned.
+  // Renders one sanitized line per row. The header is bold if `color` is set.
   [[nodiscard]] std::string text(bool colour) const;
 
  private:
   std::vector<std::vector<std::string>> rows_;
 };
 
-// Without control characters: what a participant reports must not steer the operator's terminal.
+// Replaces control characters with spaces, so that text from a participant cannot inject terminal escape
+// sequences.
 [[nodiscard]] std::string cleaned(std::string_view text);
 
 }  // namespace vow::cli

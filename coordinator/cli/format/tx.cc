@@ -16,34 +16,34 @@ struct Sentence {
   std::string_view says;
 };
 constexpr Sentence sentences[] = {
-    {"open", "It is open: nothing is decided yet."},
-    {"preparing", "Commit was asked for; branches that several calls share are being told to prepare."},
+    {"open", "State: open (not decided yet)"},
+    {"preparing", "State: preparing (commit requested; shared branches are preparing)"},
     {"deciding",
-     "Commit was asked for and every branch has voted; the decision is on its way to the nodes' disks."},
-    {"committing", "It is committed, for good; not every branch has confirmed it yet."},
-    {"committed", "It is committed."},
+     "State: deciding (all branches have voted; the decision is being replicated)"},
+    {"committing", "State: committing (the commit is final; not all branches have confirmed it)"},
+    {"committed", "State: committed (final)"},
     {"rolling_back",
-     "It is rolled back and can never commit; not every branch has confirmed that it undid its work."},
-    {"rolled_back", "It is rolled back: it can never commit."},
-    {"nothing_to_commit", "It is over: all of its branches only read, and there was nothing to commit."},
-    {"forgotten", "It is too old: nobody remembers what became of it."},
+     "State: rolling_back (the rollback is final; not all branches have confirmed it)"},
+    {"rolled_back", "State: rolled_back (final)"},
+    {"nothing_to_commit", "State: nothing_to_commit (all branches were read-only)"},
+    {"forgotten", "State: forgotten (the outcome is no longer retained)"},
     {"unknown",
-     "It may be committed or not: the decision was proposed, and its fate is not known yet. Ask again."},
+     "State: unknown (the commit was proposed and may still succeed; query again)"},
 };
 
 std::string sentence_of(const std::string& state) {
   for (const Sentence& each : sentences) {
     if (each.state == state) return std::string(each.says);
   }
-  return fmt::format("It is {}.", cleaned(state));
+  return fmt::format("State: {}", cleaned(state));
 }
 
 std::string times_of(const wire::TransactionShown& transaction, std::int64_t now_ms) {
   const std::int64_t begun = transaction.begun_ms;
   const std::int64_t deadline = transaction.deadline_ms;
   const std::string age = now_ms > begun ? about(now_ms - begun) + " ago" : "just now";
-  return deadline > now_ms ? fmt::format("Begun {}; its deadline is in {}.", age, about(deadline - now_ms))
-                           : fmt::format("Begun {}; its deadline was {} ago.", age, about(now_ms - deadline));
+  return deadline > now_ms ? fmt::format("Started {}; deadline in {}.", age, about(deadline - now_ms))
+                           : fmt::format("Started {}; deadline passed {} ago.", age, about(now_ms - deadline));
 }
 
 std::string name_in_title(const wire::TransactionShown& transaction) {
@@ -55,12 +55,12 @@ std::string reason_of(const wire::TransactionShown& transaction) {
   const std::string reason = transaction.reason;
   if (reason.empty() || reason == "none") return {};
   const Explanation* entry = find_explanation(reason);
-  if (entry == nullptr) return fmt::format("Reason: {}.\n", cleaned(reason));
-  return fmt::format("Reason: {} {} (vow explain {})\n", reason, entry->meaning, entry->code);
+  if (entry == nullptr) return fmt::format("Reason: {}\n", cleaned(reason));
+  return fmt::format("Reason: {}. {} (vow explain {})\n", reason, entry->meaning, entry->code);
 }
 
 std::string branches_of(const wire::TransactionShown& transaction, bool colour) {
-  Table table({"BRANCH", "RESOURCE", "STANDING", "ATTEMPTS", "NEXT IN", "LAST ERROR", "NONCE"});
+  Table table({"BRANCH", "RESOURCE", "STATE", "ATTEMPTS", "RETRY IN", "LAST ERROR", "NONCE"});
   for (const wire::BranchShown& branch : transaction.branches) {
     const std::int64_t next = branch.next_attempt_in_ms;
     table.row({branch.branch, branch.resource, branch.standing, std::to_string(branch.attempts),
@@ -72,14 +72,14 @@ std::string branches_of(const wire::TransactionShown& transaction, bool colour) 
 std::string forced_of(const wire::TransactionShown& transaction, std::int64_t now_ms) {
   std::string text;
   for (const wire::Forced& forced : transaction.forced) {
-    text += fmt::format("\nBranch {} was forced: {} said that it {}, {}: {}\n", cleaned(forced.branch),
+    text += fmt::format("\nBranch {} was resolved by {} as {} {}: {}\n", cleaned(forced.branch),
                         cleaned(forced.who), forced.committed ? "committed" : "rolled back",
                         ago(forced.at_ms, now_ms), cleaned(forced.why));
   }
   return text;
 }
 
-// Gives advice only if a branch fails, and names the outcome that the branch must get.
+// Returns recovery instructions if a branch of a decided transaction is failing.
 std::string advice_of(const wire::TransactionShown& transaction, const std::string& xid) {
   const std::string state = transaction.state;
   if (!is_decided(state)) return {};
@@ -87,9 +87,8 @@ std::string advice_of(const wire::TransactionShown& transaction, const std::stri
     if (branch.last_error.empty() || branch.standing != "prepared") continue;
     const bool committed = state == "committing" || state == "committed";
     return fmt::format(
-        "\nIt is tried again by itself. Once the cause is mended, `vow tx retry {0} --reason ...` does so at "
-        "once.\n"
-        "A branch that can never finish is ended in its database by hand, and then here:\n"
+        "\nThe branch is retried automatically. To retry immediately: vow tx retry {0} --reason ...\n"
+        "If it can never succeed, finish it manually in its database, then run:\n"
         "  vow tx resolve {0} {1} {2} --reason ...\n",
         xid, branch.branch, committed ? "--committed" : "--rolled-back");
   }
@@ -115,10 +114,10 @@ std::string describe(const wire::TransactionShown& transaction, std::int64_t now
   std::string text = fmt::format("Transaction {}{}\n{}\n{}\n", xid, name_in_title(transaction),
                                  sentence_of(state), times_of(transaction, now_ms));
   const std::string waiting_for = cleaned(transaction.waiting_for);
-  if (!waiting_for.empty()) text += fmt::format("It is waiting for {}.\n", waiting_for);
+  if (!waiting_for.empty()) text += fmt::format("Blocked on: {}\n", waiting_for);
   text += reason_of(transaction);
   if (const std::string why = cleaned(transaction.why); !why.empty())
-    text += fmt::format("Whoever asked for it said: {}\n", why);
+    text += fmt::format("Message: {}\n", why);
   text += branches_of(transaction, colour);
   text += forced_of(transaction, now_ms);
   text += advice_of(transaction, xid);

@@ -1,4 +1,4 @@
-// A transaction in words: what became of it, what it waits for and why, and what could be done.
+// Output of `vow tx show`.
 #pragma once
 
 #include <cstdint>
@@ -9,12 +9,12 @@
 
 namespace vow::cli {
 
-// The outcome is final, though branches may still have to confirm it.
+// Returns true if the outcome is final, even if branches have yet to confirm it.
 [[nodiscard]] bool is_decided(std::string_view state);
-// Nothing is left to be waited for.
+// Returns true if the transaction is decided and no longer blocked on anything.
 [[nodiscard]] bool is_over(const wire::TransactionShown& transaction);
 
-// `transaction` is what GET /v1/transactions/{xid} answers; `now_ms` the time since 1970.
+// Describes the transaction's state, branches and remedies. `now_ms` is Unix time.
 [[nodiscard]] std::string describe(const wire::TransactionShown& transaction, std::int64_t now_ms,
                                    bool colour);
 

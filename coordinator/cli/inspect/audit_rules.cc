@@ -12,10 +12,10 @@
 namespace vow::cli {
 namespace {
 
-// How far a database's clock may differ from this machine's.
+// Tolerated clock skew between the cluster and this machine.
 constexpr std::uint64_t clock_slack_ms = 60'000;
 
-using CommittedElsewhere = std::set<std::string>;  // xids with a branch that is on record as committed
+using CommittedElsewhere = std::set<std::string>;  // xids that have a committed branch record
 
 std::optional<Fault> fault_of_prepared(const LookedAt& in, const PreparedBranch& branch, Outcome outcome,
                                        const CommittedElsewhere& committed, std::uint64_t now_ms) {
@@ -24,30 +24,29 @@ std::optional<Fault> fault_of_prepared(const LookedAt& in, const PreparedBranch&
       .kind = Fault::Kind::orphan, .database = in.database, .which = branch.which, .what = {}, .todo = {}};
   const bool is_past = xid && xid->deadline_ms() + clock_slack_ms < now_ms;
   if (outcome == Outcome::not_ours && is_past) {
-    fault.what = fmt::format("prepared by cell {}, which is not the one that was asked", xid->cell);
+    fault.what = fmt::format("prepared by cluster {}, which is not the audited cluster", xid->cell);
     fault.todo =
-        "ask that cell with --endpoints; if it is gone for ever, see `vow doctor --orphans --cluster-id`";
+        "audit that cluster with --endpoints; if it is permanently lost, see `vow doctor --orphans --cluster-id`";
     return fault;
   }
   if (outcome == Outcome::transaction_committed) {
-    fault.what = "its transaction was committed long ago, and it is still prepared";
-    fault.todo = "compare it with what the other databases hold, and end it by hand (vow explain VOW-2113)";
+    fault.what = "still prepared, but the transaction committed and its decision was compacted";
+    fault.todo = "compare with the other databases and finish the branch manually (vow explain VOW-2113)";
     return fault;
   }
   if (outcome != Outcome::committed && outcome != Outcome::rolled_back) return std::nullopt;
-  fault.what = fmt::format("its transaction is {}, and it is still prepared", name(outcome));
+  fault.what = fmt::format("still prepared, but the transaction is {}", name(outcome));
   fault.todo =
-      "let a process serve this database's resource, which ends it; `vow participants` shows who does";
+      "start a process that serves this database's resource; see `vow participants`";
   if (outcome == Outcome::committed && committed.contains(branch.which.xid)) {
     fault.kind = Fault::Kind::half_done;
-    fault.what += ", while another branch is committed";
+    fault.what += " and another branch has committed";
   }
   return fault;
 }
 
 std::optional<Fault> fault_of_ended(const LookedAt& in, const EndedBranch& branch, Outcome outcome) {
-  // The only branch of a transaction may be committed without the coordinator, which then knows nothing of
-  // it.
+  // A transaction's only branch may commit in one phase, without the coordinator's knowledge.
   const bool is_alone = branch.kept_as == "onephase";
   const bool committed_too_much =
       branch.committed && !is_alone && (outcome == Outcome::rolled_back || outcome == Outcome::open);
@@ -56,14 +55,14 @@ std::optional<Fault> fault_of_ended(const LookedAt& in, const EndedBranch& branc
   return Fault{.kind = Fault::Kind::disagreement,
                .database = in.database,
                .which = branch.which,
-               .what = fmt::format("it is {} here, and its transaction is {}",
+               .what = fmt::format("the branch is {}, but the transaction is {}",
                                    branch.committed ? "committed" : "cancelled", name(outcome)),
                .todo =
-                   "find out who ended it by hand, or restored the database; mend its rows to what "
-                   "`vow tx show` says"};
+                   "check for a manual commit, rollback or database restore; repair the data to match "
+                   "`vow tx show`"};
 }
 
-// What can be said of a row whose transaction's preparations are no longer remembered.
+// Infers the outcome of a record whose transaction's decision was compacted.
 Outcome outcome_by_transaction(const LookedAt& in, const EndedBranch& branch) {
   const bool is_committed_here = std::any_of(in.ended.begin(), in.ended.end(), [&](const EndedBranch& each) {
     return each.committed && each.which.xid == branch.which.xid && each.which.branch == branch.which.branch;
@@ -89,11 +88,11 @@ const char* name(Fault::Kind kind) {
     case Fault::Kind::orphan:
       return "orphan";
     case Fault::Kind::half_done:
-      return "half_done";
+      return "partial_commit";
     case Fault::Kind::leaked_lock:
       return "leaked_lock";
     case Fault::Kind::disagreement:
-      return "disagreement";
+      return "outcome_mismatch";
   }
   return "orphan";
 }
@@ -122,7 +121,7 @@ AuditResult judge(const std::vector<LookedAt>& all, std::uint64_t now_ms) {
     for (std::size_t i = 0; i < in.ended.size(); ++i) {
       Outcome outcome = in.of_ended[i];
       const bool is_alone = in.ended[i].kept_as == "onephase";
-      if (outcome == Outcome::not_ours && !is_alone) continue;  // only the other cell could judge it
+      if (outcome == Outcome::not_ours && !is_alone) continue;  // only its own cluster knows the outcome
       if (outcome == Outcome::transaction_committed) {
         outcome = outcome_by_transaction(in, in.ended[i]);
         result.counts.by_transaction += outcome == Outcome::not_known ? 0 : 1;
@@ -137,7 +136,7 @@ AuditResult judge(const std::vector<LookedAt>& all, std::uint64_t now_ms) {
                  .database = in.database,
                  .which = {},
                  .what = lock,
-                 .todo = "drop these triggers, after `vow doctor --orphans` lists nothing there"});
+                 .todo = "drop the triggers once `vow doctor --orphans` lists no branches in this database"});
   }
   result.counts.transactions = xids.size();
   return result;

@@ -1,20 +1,20 @@
-// Compares what the coordinator decided with what participants' databases have. These functions are pure:
-// audit.cc does the looking.
+// Pure rules that compare the coordinator's decisions with the state of participant databases.
+// commands/audit.cc collects the input.
 //
-//   found in a database                      the coordinator says             so
-//   prepared                                 open                             at work: no fault
-//   prepared, still so at the second look    committed, rolled back           orphan; half-done, if another
-//                                                                             branch of it is committed
-//   prepared, past its deadline              not this cell's                  orphan: its cell is not known
-//   a row committed                          open, rolled back                effects disagree
-//   a row cancelled                          committed                        effects disagree
-//   a lock of ours, and nothing prepared     -                                leaked lock
+//    State in the database            Outcome                  Result
+//    prepared                         open                     in flight
+//    prepared                         committed, rolled back   orphan; partial_commit if another branch committed
+//    prepared, past its deadline      of another cluster       orphan
+//    committed record                 open, rolled back        outcome_mismatch
+//    cancelled record                 committed                outcome_mismatch
+//    lock without a prepared branch   -                        leaked_lock
 //
-// Soon after a transaction's deadline, the coordinator only remembers that it was committed, not with which
-// preparations. A committed row agrees with that. A cancelled row does if the same branch is committed in
-// another row, since it was then prepared twice. Otherwise nobody can say.
+// Soon after the deadline a decision is compacted: the coordinator knows that the transaction committed, but
+// not with which preparations. A committed record is consistent with that. A cancelled record is consistent
+// if another record of the same branch is committed, because the branch was then prepared twice. Otherwise
+// the result is unknown.
 //
-// A transaction in flight moves on while it is looked at, so only a fault that is found twice counts as one.
+// Transactions advance during an audit, so only a violation that persists across passes is reported.
 #pragma once
 
 #include <cstdint>
@@ -26,25 +26,25 @@
 
 namespace vow::cli {
 
-// What one look at one database found, and what the coordinator said about it afterwards.
+// The state of one database, and the outcomes that the coordinator reported afterwards.
 struct LookedAt {
   std::string database;
   std::vector<PreparedBranch> prepared;
   std::vector<EndedBranch> ended;
   std::vector<std::string> leaked_locks;
-  std::vector<Outcome> of_prepared;  // as many as `prepared`
-  std::vector<Outcome> of_ended;     // as many as `ended`
+  std::vector<Outcome> of_prepared;  // parallel to `prepared`
+  std::vector<Outcome> of_ended;     // parallel to `finished`
 };
 
 struct Fault {
   enum class Kind : std::uint8_t { orphan, half_done, leaked_lock, disagreement };
   Kind kind = Kind::orphan;
   std::string database;
-  preparation which;  // of a leaked lock: none
+  preparation which;  // empty for a leaked lock
   std::string what;
   std::string todo;
 
-  // Whether both are the same fault, even if its kind has changed between two looks.
+  // Returns true if both concern the same branch or lock, even if the kind changed between passes.
   [[nodiscard]] bool is_about_the_same(const Fault& other) const {
     return database == other.database && which == other.which &&
            (kind == Kind::leaked_lock) == (other.kind == Kind::leaked_lock);
@@ -55,12 +55,12 @@ struct Fault {
 
 struct AuditCounts {
   std::uint64_t databases = 0;
-  std::uint64_t transactions = 0;  // distinct ones of those below
+  std::uint64_t transactions = 0;  // distinct transactions among the branches
   std::uint64_t prepared = 0;
-  std::uint64_t ended = 0;           // rows that were compared with their outcome
-  std::uint64_t by_transaction = 0;  // of them, those compared with their transaction's outcome alone
-  std::uint64_t at_work = 0;         // of the prepared ones
-  std::uint64_t not_known = 0;       // nobody remembers, or nobody could say
+  std::uint64_t ended = 0;           // records that were compared with their outcome
+  std::uint64_t by_transaction = 0;  // subset of `finished` whose decision was compacted
+  std::uint64_t at_work = 0;         // subset of `prepared`
+  std::uint64_t not_known = 0;       // the outcome is forgotten or could not be determined
 
   [[nodiscard]] bool is_nothing() const { return prepared + ended == 0; }
 };
@@ -71,7 +71,7 @@ struct AuditResult {
 };
 
 [[nodiscard]] AuditResult judge(const std::vector<LookedAt>& all, std::uint64_t now_ms);
-// The faults of the second look that were also found at the first one.
+// Returns the violations of the second pass that also occurred in the first.
 [[nodiscard]] std::vector<Fault> in_both(const std::vector<Fault>& first, const std::vector<Fault>& second);
 
 }  // namespace vow::cli

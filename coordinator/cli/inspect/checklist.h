@@ -1,5 +1,4 @@
-// The checks of `vow doctor`. Those that found nothing are shown too, so that nobody thinks they were
-// skipped.
+// The checks of `vow doctor`. Passed checks are listed too, to show that they ran.
 #pragma once
 
 #include <string>
@@ -13,11 +12,11 @@ namespace vow::cli {
 
 struct Check {
   std::string code;
-  std::string about;             // "max_prepared_transactions"
-  std::vector<finding> found{};  // empty if all is well
+  std::string about;
+  std::vector<finding> found{};  // empty if the check passed
 };
 
-// All checks of that kind of database in the order of their codes, with what was found.
+// Returns all checks for this kind of database, ordered by code, with their findings.
 [[nodiscard]] std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>& found);
 
 }  // namespace vow::cli

@@ -24,9 +24,9 @@ std::vector<std::string> words_in(const std::string& text) {
 void add_database_flags(CLI::App& verb, DatabaseFlags& flags) {
   verb.add_option(
           "--db", flags.urls,
-          "postgresql://user@host/database, mysql://user@host/database or sqlite:PATH; may be given "
-          "again (else VOW_DB, with blanks between). Passwords: PGPASSWORD or .pgpass; VOW_DB_PASSWORD "
-          "for MySQL")
+          "postgresql://user@host/database, mysql://user@host/database or sqlite:PATH; repeatable "
+          "(default: VOW_DB, space-separated). Passwords are read from PGPASSWORD or .pgpass, and from "
+          "VOW_DB_PASSWORD for MySQL")
       ->allow_extra_args(false)
       ->option_text("URL");
 }
@@ -35,17 +35,17 @@ Databases databases_of(const Context& context, const DatabaseFlags& flags) {
   const bool by_flag = !flags.urls.empty();
   const std::vector<std::string> urls = by_flag ? flags.urls : words_in(context.variable("VOW_DB"));
   if (urls.empty()) {
-    throw CommandFailed({"no database is named", "--db", "",
+    throw CommandFailed({"no database specified", "--db", "",
                          "For example: --db postgresql://vow@db.example/shop --db sqlite:/var/lib/shop.db",
                          "VOW-4005"});
   }
   Databases all;
   for (const std::string& url : urls) {
     auto parsed = parse_database_url(url);
-    // Does not show the URL itself: a password may be anywhere in it.
+    // The URL is not printed because it may contain a password anywhere.
     if (!parsed)
       throw CommandFailed(
-          {"a database cannot be understood", by_flag ? "--db" : "VOW_DB", parsed.error(), "", "VOW-4005"});
+          {"invalid database URL", by_flag ? "--db" : "VOW_DB", parsed.error(), "", "VOW-4005"});
     all.push_back(participant_database(*std::move(parsed), context.variable("VOW_DB_PASSWORD")));
   }
   return all;
@@ -55,7 +55,7 @@ std::string age_of(const PreparedBranch& branch, std::uint64_t now_ms) {
   if (branch.age) return about(static_cast<std::uint64_t>(branch.age->count()));
   const auto xid = txn::parse_xid(branch.which.xid);
   const bool is_known = xid && xid->begin_ms < now_ms;
-  return is_known ? "at most " + about(now_ms - xid->begin_ms) : "not known";
+  return is_known ? "at most " + about(now_ms - xid->begin_ms) : "unknown";
 }
 
 std::string words_of(const std::exception& why) {

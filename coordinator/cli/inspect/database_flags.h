@@ -1,4 +1,4 @@
-// The flags that say which databases a verb looks into.
+// The --db flag of `vow doctor` and `vow audit`.
 #pragma once
 
 #include <memory>
@@ -19,17 +19,18 @@ struct DatabaseFlags {
 void add_database_flags(CLI::App& verb, DatabaseFlags& flags);
 
 using Databases = std::vector<std::unique_ptr<ParticipantDatabase>>;
-// The databases in --db, else in VOW_DB, separated by blanks; at least one. Throws CommandFailed.
+// Returns the databases in --db or, without that flag, in the space-separated VOW_DB. Throws CommandFailed if
+// there are none.
 [[nodiscard]] Databases databases_of(const Context& context, const DatabaseFlags& flags);
 
-// Runs `task`. Turns what a database throws into a CommandFailed: "cannot `what` (database): why".
+// Runs `task` and converts database exceptions to CommandFailed: "cannot `action` (database): cause".
 template <class Task>
 auto asking(const std::string& what, const ParticipantDatabase& in, Task&& task) -> decltype(task());
 
-// "12s". If the database does not tell, the time since its transaction began: "at most 3m 10s".
+// Formats a branch's age. If the database does not report it, uses the transaction's age: "at most 3m 10s".
 [[nodiscard]] std::string age_of(const PreparedBranch& branch, std::uint64_t now_ms);
 
-// The exception's message, without the code and the hint that errors of the SDK add; fit for a terminal.
+// Returns the sanitized message of an exception, without the code and remedy that SDK errors add.
 [[nodiscard]] std::string words_of(const std::exception& why);
 [[nodiscard]] Complaint complaint_of(const std::string& what, const ParticipantDatabase& in,
                                      const std::exception& why);

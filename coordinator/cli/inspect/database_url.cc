@@ -11,7 +11,7 @@ namespace {
 constexpr const char* known_forms =
     "it must begin with postgresql://, mysql:// or sqlite:, as in mysql://user@host:3306/database";
 
-// The part between "user:" and "@" goes.
+// Removes the password between "user:" and "@".
 std::string without_password(const std::string& text) {
   const std::size_t authority = text.find("://");
   if (authority == std::string::npos) return text;
@@ -28,7 +28,7 @@ std::string decoded(const std::string& text) {
   return plain;
 }
 
-// libpq also takes the password as a parameter.
+// Masks the `password` query parameter, which libpq also accepts.
 std::string without_password_parameter(std::string text) {
   const std::size_t at = text.find("password=");
   if (at == std::string::npos) return text;
@@ -48,15 +48,15 @@ Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUr
     if (uri.getPort() != 0) into.port = uri.getPort();
     if (uri.getPath().size() > 1) into.database = uri.getPath().substr(1);
     for (const auto& [name, value] : uri.getQueryParameters()) {
-      if (name != "socket") return Failure{"it has the parameter " + name + ", and only socket is known"};
+      if (name != "socket") return Failure{"unknown parameter " + name + "; only socket is supported"};
       into.socket = value;
     }
   } catch (const Poco::Exception&) {
-    return Failure{std::string("it cannot be read as mysql://user@host:port/database")};
+    return Failure{std::string("malformed URL; expected mysql://user@host:port/database")};
   }
-  if (into.user.empty()) return Failure{std::string("it names no user: mysql://user@host:port/database")};
+  if (into.user.empty()) return Failure{std::string("no user specified; expected mysql://user@host:port/database")};
   if (into.database.empty())
-    return Failure{std::string("it names no database: mysql://user@host:port/database")};
+    return Failure{std::string("no database specified; expected mysql://user@host:port/database")};
   return into;
 }
 
@@ -77,7 +77,7 @@ Result<DatabaseUrl, std::string> parse_database_url(const std::string& text) {
   if (text.starts_with("sqlite:")) {
     url.kind = DatabaseUrl::Kind::sqlite;
     url.path = text.substr(text.starts_with("sqlite://") ? 9 : 7);
-    if (url.path.empty()) return Failure{std::string("it names no file: sqlite:PATH")};
+    if (url.path.empty()) return Failure{std::string("no file specified; expected sqlite:PATH")};
     return url;
   }
   return Failure{std::string(known_forms)};

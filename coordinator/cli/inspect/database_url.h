@@ -1,8 +1,8 @@
-// A participant's database as people name it on the command line.
+// Database URLs on the command line.
 //
-//   postgresql://user@host:port/database        libpq's own words, all of them
-//   mysql://user:password@host:port/database    mariadb:// too; ?socket=PATH in place of host and port
-//   sqlite:PATH                                 sqlite:///PATH too
+//    postgresql://user@host:port/database        any libpq connection URI
+//    mysql://user:password@host:port/database    or mariadb://; ?socket=PATH replaces host and port
+//    sqlite:PATH                                 or sqlite:///PATH
 #pragma once
 
 #include <cstdint>
@@ -15,10 +15,10 @@ namespace vow::cli {
 struct DatabaseUrl {
   enum class Kind : std::uint8_t { postgres, mysql, sqlite };
   Kind kind = Kind::postgres;
-  std::string shown;  // without its password
-  std::string whole;  // postgres: what libpq is given
-  std::string path;   // sqlite
-  std::string host;   // mysql, as what follows
+  std::string shown;  // the URL without its password
+  std::string whole;  // PostgreSQL: passed to libpq
+  std::string path;   // SQLite
+  std::string host;   // MySQL: this field and the following ones
   std::uint16_t port = 3306;
   std::string socket;
   std::string user;
@@ -26,7 +26,7 @@ struct DatabaseUrl {
   std::string database;
 };
 
-// Or what is wrong with it, for people; never with its password.
+// Returns the parsed URL, or an error message that never contains the password.
 [[nodiscard]] Result<DatabaseUrl, std::string> parse_database_url(const std::string& text);
 
 }  // namespace vow::cli

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::uint64_t patience_ms = 60'000;
 
-// The outcome is final, but the branch is older than phase two and recovery take; or nobody here will end it.
+// Returns true if the branch has outlived phase two and recovery, or if this cluster will never finish it.
 bool is_left_behind(const Orphan& orphan, std::uint64_t now_ms) {
   if (!orphan.outcome) return false;
   const bool is_past = orphan.deadline_ms + patience_ms < now_ms;
@@ -27,10 +27,10 @@ bool is_left_behind(const Orphan& orphan, std::uint64_t now_ms) {
 
 std::vector<Orphan> find_orphans(const Databases& in, CellAsked* cell, std::uint64_t now_ms) {
   std::vector<Orphan> all;
-  std::set<std::string> seen;  // a server lists what is in all of its databases
+  std::set<std::string> seen;  // a server lists the branches of all its databases
   for (const auto& database : in) {
     for (PreparedBranch& each :
-         asking("list what is prepared", *database, [&] { return database->prepared(); })) {
+         asking("list prepared branches", *database, [&] { return database->prepared(); })) {
       const auto xid = txn::parse_xid(each.which.xid);
       if (!xid || !seen.insert(each.which.name()).second) continue;
       all.push_back({.in = database.get(),
@@ -52,44 +52,44 @@ std::vector<Orphan> find_orphans(const Databases& in, CellAsked* cell, std::uint
 
 std::string standing_of(const Orphan& orphan) {
   if (!orphan.done.empty()) return orphan.done;
-  if (!orphan.outcome) return "nobody was asked";
-  const std::string of_cell = fmt::format("of another cell, {}", orphan.cell);
+  if (!orphan.outcome) return "outcome not queried";
+  const std::string of_cell = fmt::format("belongs to cluster {}", orphan.cell);
   switch (*orphan.outcome) {
     case Outcome::open:
-      return "at work: not decided yet";
+      return "in flight: not decided yet";
     case Outcome::not_ours:
-      return orphan.is_left_behind ? of_cell + ": left behind" : of_cell;
+      return orphan.is_left_behind ? of_cell + ": orphaned" : of_cell;
     case Outcome::transaction_committed:
-      return "committed long ago, and nobody remembers whether with this (VOW-2113)";
+      return "transaction committed, but its list of branches was compacted (VOW-2113)";
     case Outcome::not_known:
-      return "nobody remembers its outcome (VOW-2004)";
+      return "outcome unknown (VOW-2004)";
     default:
       return fmt::format("{}: {}", name(*orphan.outcome),
-                         orphan.is_left_behind ? "left behind" : "being ended");
+                         orphan.is_left_behind ? "orphaned" : "finishing");
   }
 }
 
 void end_orphans_of(std::uint32_t dead, const CellAsked* cell, std::vector<Orphan>& all,
                     std::uint64_t now_ms) {
   if (cell != nullptr && cell->cell() == dead) {
-    throw CommandFailed({fmt::format("cannot roll back what cell {} has left", dead), "--cluster-id",
-                         "that cell answers: it decides what becomes of its transactions",
-                         "Let a process serve the resource: it ends them. `vow participants` shows who does.",
+    throw CommandFailed({fmt::format("cannot roll back the branches of cluster {}", dead), "--cluster-id",
+                         "that cluster is running and decides its own transactions",
+                         "Start a process that serves the resource to finish the branches. See `vow participants`.",
                          "VOW-4006"});
   }
   for (Orphan& each : all) {
     if (each.cell != dead) continue;
     if (each.branch.is_record) {
-      each.done = "left: its program alone can undo it (" + each.branch.kept_as + ")";
+      each.done = "skipped: only the application can cancel it (" + each.branch.kept_as + ")";
     } else if (each.deadline_ms >= now_ms) {
-      each.done = "left: its transaction's deadline is not past";
+      each.done = "skipped: the deadline has not passed";
     } else {
       try {
         each.in->roll_back(each.branch.which);
         each.done = "rolled back";
         each.was_ended = true;
       } catch (const std::exception& why) {
-        each.done = "not rolled back: " + words_of(why);
+        each.done = "rollback failed: " + words_of(why);
       }
     }
   }

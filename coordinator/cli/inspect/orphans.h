@@ -1,9 +1,8 @@
-// Finds what Vow has prepared in participants' databases, tells which cell it belongs to, and ends what a
-// dead cell has left.
+// Finds branches that Vow has prepared in participant databases, and rolls back those of a lost cluster.
 //
-// A branch belongs to this cell if its xid says so. Then the cell's own participants end it, sooner or later,
-// and this command does not touch it. What another cell has left is touched only if somebody names that cell
-// and gives a reason: that cell may be alive elsewhere, and may have decided to commit.
+// An xid identifies its cluster. Branches of the connected cluster are never modified, because its
+// participants eventually finish them. Branches of another cluster are rolled back only if the operator names
+// that cluster and gives a reason: it may still be running elsewhere and may have decided to commit.
 #pragma once
 
 #include <cstdint>
@@ -20,25 +19,25 @@ namespace vow::cli {
 struct Orphan {
   ParticipantDatabase* in = nullptr;
   PreparedBranch branch;
-  std::uint32_t cell = 0;            // that began its transaction
-  std::uint64_t deadline_ms = 0;     // of that
-  std::optional<Outcome> outcome{};  // if somebody could be asked
-  // It was prepared more than a minute ago, its outcome is final, and nobody has ended it; or its cell is
-  // another one, and its deadline is past.
+  std::uint32_t cell = 0;            // of the cluster that began the transaction
+  std::uint64_t deadline_ms = 0;     // of the transaction
+  std::optional<Outcome> outcome{};  // unset if no cluster was queried
+  // True if the outcome is final and the branch was prepared over a minute ago, or if the branch belongs to
+  // another cluster and its deadline has passed.
   bool is_left_behind = false;
-  // What was done about it, if anything was tried.
+  // Description of the rollback attempt, if there was one.
   std::string done{};
   bool was_ended = false;
 };
 
-// All that is prepared, each preparation once. `cell`: null if there is nobody to ask.
+// Returns all prepared branches without duplicates. `cluster` is null if there is no cluster to query.
 [[nodiscard]] std::vector<Orphan> find_orphans(const Databases& in, CellAsked* cell, std::uint64_t now_ms);
-// In words, for the one who reads the list.
+// Returns the text of the STATUS column.
 [[nodiscard]] std::string standing_of(const Orphan& orphan);
 
-// Rolls back the prepared transactions of the cell `dead` whose deadline is past, and notes for each what was
-// done. `cell` is the cell that answers; null if somebody says that there is none. Throws CommandFailed if
-// the cell that answers is `dead`.
+// Rolls back the expired branches of cluster `lost_cluster_id` and records the result in each. `cluster` is
+// the connected cluster, or null with --offline. Throws CommandFailed if the connected cluster is the one
+// declared lost.
 void end_orphans_of(std::uint32_t dead, const CellAsked* cell, std::vector<Orphan>& all,
                     std::uint64_t now_ms);
 

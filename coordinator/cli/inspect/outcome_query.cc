@@ -19,7 +19,7 @@ using Clock = std::chrono::steady_clock;
 
 constexpr milliseconds call_max{5'000};
 constexpr milliseconds pause{100};
-constexpr std::size_t questions_max = 1'000;  // in one call
+constexpr std::size_t questions_max = 1'000;  // per call
 
 wire::Question question_about(const preparation& which) {
   wire::Question question;
@@ -63,13 +63,13 @@ const char* name(Outcome outcome) {
     case Outcome::open:
       return "open";
     case Outcome::not_ours:
-      return "another cell's";
+      return "owned by another cluster";
     case Outcome::transaction_committed:
-      return "committed long ago";
+      return "committed (compacted)";
     case Outcome::not_known:
       break;
   }
-  return "not known";
+  return "unknown";
 }
 
 CellAsked::CellAsked(std::vector<Endpoint> at, milliseconds patience)
@@ -118,8 +118,8 @@ void CellAsked::find_leader(Clock::time_point until) {
 }
 
 CommandFailed CellAsked::nobody_says() const {
-  return CommandFailed({"no coordinator says what became of transactions", to_string(at_), problem_,
-                        "Name the addresses where clients call its nodes with --endpoints or VOW_ENDPOINTS.",
+  return CommandFailed({"cannot query transaction outcomes", to_string(at_), problem_,
+                        "Check --endpoints or VOW_ENDPOINTS, and that the cluster has a leader.",
                         "VOW-4001"});
 }
 

@@ -1,7 +1,7 @@
-// Asks a cell what became of transactions, as a watcher: asking decides nothing.
+// Queries transaction outcomes without affecting them.
 //
-// Any member can tell who leads. The leader is then asked, since no other member can tell about the
-// transactions of the leader's own term.
+// Queries go to the leader, because only the leader knows the transactions of its own term. Any member can
+// name the leader.
 #pragma once
 
 #include <chrono>
@@ -21,28 +21,29 @@ enum class Outcome : std::uint8_t {
   committed,
   rolled_back,
   open,      // not decided yet
-  not_ours,  // of another cell, or of an incarnation that this one does not know
-  // The transaction was committed so long ago that nobody remembers whether this preparation was part of it.
-  // All preparations that were part of it had confirmed by then.
+  not_ours,  // of another cluster, or of an unknown incarnation
+  // The transaction committed, but its decision was compacted, so it is unknown whether this preparation was
+  // part of it. All preparations that were part of it had confirmed by then.
   transaction_committed,
-  not_known,  // nobody remembers, or nobody could say in time
+  not_known,  // forgotten, or not determined in time
 };
 [[nodiscard]] const char* name(Outcome outcome);
 
 class CellAsked {
  public:
-  // Finds the leader; throws CommandFailed if nobody says who leads within `patience`.
+  // Finds the leader. Throws CommandFailed if none is found within `timeout`.
   explicit CellAsked(std::vector<Endpoint> at, std::chrono::milliseconds patience = std::chrono::seconds(5));
 
-  // The cell's number, which is part of its xids.
+  // Returns the cluster ID, which is part of the cluster's xids.
   [[nodiscard]] std::uint32_t cell() const { return cell_; }
-  // Of exactly these preparations, in this order. Throws CommandFailed if the leader is lost for longer than
-  // the patience.
+  // Returns the outcomes of these preparations, in order. Throws CommandFailed if the leader is unavailable
+  // for longer than the timeout.
   [[nodiscard]] std::vector<Outcome> outcomes(const std::vector<preparation>& of);
 
  private:
   void find_leader(std::chrono::steady_clock::time_point until);
-  // Returns true if that node leads; then `leader_` is set. Otherwise `hint` is the leader that it names.
+  // Returns true and sets `leader_` if the node is the leader. Otherwise sets `hint` to the leader that the
+  // node names.
   [[nodiscard]] bool try_leader(const Endpoint& at, std::string& hint);
   [[nodiscard]] std::vector<Outcome> ask(const std::vector<preparation>& some);
   [[nodiscard]] CommandFailed nobody_says() const;

@@ -7,7 +7,7 @@
 namespace vow::cli {
 namespace {
 
-// A database on a server, through what the SDK uses it with.
+// A PostgreSQL or MySQL database, accessed through the SDK's adapter.
 class DatabaseOnServer final : public ParticipantDatabase {
  public:
   DatabaseOnServer(const DatabaseUrl& url, std::unique_ptr<database> in)
@@ -39,7 +39,7 @@ class DatabaseOnServer final : public ParticipantDatabase {
     return all;
   }
 
-  // There are none: locks of Vow end with their session, or with the prepared transaction.
+  // Locks cannot leak here: they are released with their session or prepared transaction.
   std::vector<std::string> leaked_locks() override { return {}; }
 
   void roll_back(const preparation& which) override { in_->rollback_prepared(which); }
@@ -69,7 +69,7 @@ std::unique_ptr<ParticipantDatabase> participant_database(DatabaseUrl url, const
     case DatabaseUrl::Kind::sqlite:
       return sqlite_database(url);
   }
-  VOW_CHECK(false, "a database of no kind");
+  VOW_CHECK(false, "unknown database kind");
   return nullptr;
 }
 

@@ -1,5 +1,5 @@
-// A participant's database of any kind, as `vow doctor` and `vow audit` use it. They need no resource for it:
-// there is no client, no session with a coordinator, and nothing is kept open that others wait for.
+// Interface to a participant's database for `vow doctor` and `vow audit`. It needs no client or coordinator
+// session, and holds no locks between calls.
 #pragma once
 
 #include <chrono>
@@ -17,25 +17,25 @@
 
 namespace vow::cli {
 
-// Prepared under a name of ours, whoever prepared it.
+// A branch prepared by any Vow client.
 struct PreparedBranch {
   preparation which;
   std::string kept_as;                             // xa, tcc, hooks
-  std::optional<std::chrono::milliseconds> age{};  // unless the database does not tell
-  bool is_record = false;                          // a row of vow_branch, which only its program can end
+  std::optional<std::chrono::milliseconds> age{};  // unset if the database does not report it
+  bool is_record = false;                          // a row of vow_branch that only the application can finish
 };
 
-// A row of vow_branch that has ended.
+// A committed or cancelled row of vow_branch.
 struct EndedBranch {
   preparation which;
-  std::string kept_as;  // likewise; or alone: committed without the coordinator
+  std::string kept_as;  // xa, tcc, hooks, or onephase (committed without the coordinator)
   bool committed = false;
 };
 
-// Lists have no more branches than this.
+// Maximum number of branches in a listing.
 inline constexpr std::size_t listed_max = 1'000'000;
 
-// All throw std::exception with the database's words; vow::error where there is a code for it.
+// Methods throw vow::error if the failure has a code, and otherwise the driver's std::exception.
 class ParticipantDatabase {
  public:
   explicit ParticipantDatabase(const DatabaseUrl& url) : kind_(url.kind), shown_(url.shown) {}
@@ -44,19 +44,19 @@ class ParticipantDatabase {
   virtual ~ParticipantDatabase() = default;
 
   [[nodiscard]] DatabaseUrl::Kind kind() const { return kind_; }
-  // Its URL, without a password.
+  // Returns the URL without its password.
   [[nodiscard]] const std::string& shown() const { return shown_; }
 
   virtual std::vector<finding> examine() = 0;
-  // Makes the table vow_branch with its index; false: it was there.
+  // Creates table vow_branch and its index. Returns false if the table already exists.
   virtual bool make_records() = 0;
-  // The oldest first, as far as that is known.
+  // Returns the prepared branches, oldest first if ages are known.
   virtual std::vector<PreparedBranch> prepared() = 0;
-  // The latest first.
+  // Returns the finished branches, newest first.
   virtual std::vector<EndedBranch> ended(std::size_t at_most) = 0;
   // Describes locks of Vow that belong to no prepared branch.
   virtual std::vector<std::string> leaked_locks() = 0;
-  // Only for a branch that is not a row of vow_branch.
+  // Rolls back a prepared branch that is not a row of vow_branch.
   virtual void roll_back(const preparation& which) = 0;
 
  private:
@@ -64,11 +64,11 @@ class ParticipantDatabase {
   const std::string shown_;
 };
 
-// Does not connect yet. `password` is for a MySQL URL that has none.
+// Creates the database object without connecting. `password` applies to a MySQL URL that has none.
 [[nodiscard]] std::unique_ptr<ParticipantDatabase> participant_database(DatabaseUrl url,
                                                                         const std::string& password);
 
-// One for each kind, so that each driver is named in one file alone.
+// Factories defined in separate files, so that each driver's headers are included only once.
 [[nodiscard]] std::unique_ptr<database> postgres_database(const DatabaseUrl& url);
 [[nodiscard]] std::unique_ptr<database> mysql_database(const DatabaseUrl& url);
 [[nodiscard]] std::unique_ptr<ParticipantDatabase> sqlite_database(const DatabaseUrl& url);

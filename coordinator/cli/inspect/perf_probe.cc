@@ -29,7 +29,7 @@ using Clock = std::chrono::steady_clock;
 constexpr std::size_t block_bytes = 4096;
 constexpr std::size_t file_blocks = 2048;
 
-// Times `once` again and again.
+// Times `operation` repeatedly for `duration`.
 Latency repeat(std::chrono::milliseconds length, const std::function<void()>& once) {
   std::vector<double> microseconds;
   const auto end = Clock::now() + length;
@@ -59,7 +59,7 @@ class ScratchFile {
   int fd_ = -1;
 };
 
-// Sends back what it gets, until the other side closes.
+// Echoes data until the peer closes the connection.
 void echo(Poco::Net::StreamSocket socket) {
   std::array<char, 64> message{};
   try {
@@ -70,7 +70,7 @@ void echo(Poco::Net::StreamSocket socket) {
       socket.sendBytes(message.data(), got);
     }
   } catch (const Poco::Exception&) {
-    return;  // the measuring side notices it too
+    return;  // the measuring thread reports the error
   }
 }
 

@@ -1,4 +1,4 @@
-// Measures in a few seconds how fast this machine does what a coordinator needs.
+// Short disk and network benchmarks for `vow check perf`.
 #pragma once
 
 #include <chrono>
@@ -16,23 +16,23 @@ struct Latency {
   std::uint64_t count = 0;
   double p50_us = 0;
   double p99_us = 0;
-  double per_s = 0;  // one after another
+  double per_s = 0;  // sequential operations per second
 };
 
-// Of durations in microseconds, in any order; there is at least one.
+// Summarizes a non-empty, unordered list of durations.
 [[nodiscard]] Latency latency_of(std::vector<double> microseconds);
 
-// Writes and syncs 4 KiB again and again, in a file that is then removed. The error says why it cannot.
+// Repeatedly writes and syncs 4 KiB in a temporary file.
 [[nodiscard]] Result<Latency, std::string> measure_sync(const std::string& directory,
                                                         std::chrono::milliseconds length);
-// A small message to another thread and back, by TCP over loopback.
+// Measures the TCP round trip of a small message to another thread over loopback.
 [[nodiscard]] Result<Latency, std::string> measure_loopback(std::chrono::milliseconds length);
-// GET /livez, by one connection.
+// Measures GET /livez over one connection.
 [[nodiscard]] Result<Latency, std::string> measure_node(const Endpoint& at, std::chrono::milliseconds length);
 
 struct Machine {
   unsigned cores = 0;
-  std::string clock_source;  // the kernel's; empty if it does not say
+  std::string clock_source;  // the kernel's clock source; empty if unknown
   bool clock_is_synchronized = false;
   bool disk_is_memory = false;
 };
@@ -44,9 +44,9 @@ struct Measured {
   Latency loopback;
   std::optional<Latency> node;
 };
-// What to expect, and what limits it.
+// Returns estimates of latency and throughput, and names the bottleneck.
 [[nodiscard]] std::vector<std::string> expectations(const Measured& measured);
-// What needs attention; empty if nothing does.
+// Returns the problems found, if any.
 [[nodiscard]] std::vector<std::string> warnings(const Measured& measured);
 
 }  // namespace vow::cli

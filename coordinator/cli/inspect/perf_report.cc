@@ -1,4 +1,4 @@
-// What measured figures mean for a coordinator.
+// Interprets the results of `vow check perf`.
 #include <fmt/format.h>
 
 #include "coordinator/cli/inspect/perf_probe.h"
@@ -6,9 +6,9 @@
 namespace vow::cli {
 namespace {
 
-// A disk that keeps what it has acknowledged is slower than this.
+// A faster sync suggests a volatile write cache.
 constexpr double sync_us_believable = 15;
-// The shortest default election time-out.
+// The minimum election timeout with default settings.
 constexpr double election_us = 500'000;
 
 std::string time(double us) {
@@ -17,31 +17,29 @@ std::string time(double us) {
 
 std::string limit_of(const Measured& measured) {
   if (measured.sync.p50_us > 5 * measured.loopback.p50_us)
-    return "The disk limits: a faster one, or one with a cache that survives power loss, helps most.";
-  return "The disk is fast: processors and the network limit.";
+    return "Bottleneck: disk. Use a faster disk or one with power-loss protection.";
+  return "Bottleneck: CPU and network.";
 }
 
 }  // namespace
 
 std::vector<std::string> expectations(const Measured& measured) {
-  // A client's message, one sync, the answer. In a cluster the followers' syncs overlap with the leader's,
-  // and what is added is a round trip between nodes.
+  // A commit costs one client round trip and one sync. In a cluster the followers sync in parallel with the
+  // leader, which adds one round trip between nodes.
   const double alone_us = 1e6 / measured.sync.per_s + 1e6 / measured.loopback.per_s;
   std::vector<std::string> lines{
       fmt::format(
-          "A decision is acknowledged after about {}, {} in one of a hundred; a cluster adds one round trip "
-          "between its nodes.",
+          "Estimated commit latency: {} (p99 {}), plus one round trip between nodes in a cluster.",
           time(alone_us), time(measured.sync.p99_us + measured.loopback.p99_us)),
-      fmt::format("One client that waits for each commit decides about {:.0f} transactions a second.",
+      fmt::format("One sequential client: about {:.0f} transactions per second.",
                   1e6 / alone_us),
-      fmt::format("Decisions of one moment share a sync: n clients decide up to n times as many, 100 about "
-                  "{:.0f}, until "
-                  "the processors ({}) are busy; where that is, was not measured here.",
+      fmt::format("100 clients: up to {:.0f} transactions per second with group commit, unless the CPUs ({}) "
+                  "saturate first (not measured).",
                   100 * 1e6 / alone_us, measured.machine.cores),
       limit_of(measured)};
   if (measured.node) {
     lines.push_back(
-        fmt::format("A call to the node that was asked takes {} from here before it does any work.",
+        fmt::format("Each request to the node adds a round trip of {}.",
                     time(measured.node->p50_us)));
   }
   return lines;
@@ -50,24 +48,23 @@ std::vector<std::string> expectations(const Measured& measured) {
 std::vector<std::string> warnings(const Measured& measured) {
   std::vector<std::string> found;
   if (measured.machine.disk_is_memory)
-    found.emplace_back("The directory lies in memory (tmpfs): every commit is lost with the power.");
+    found.emplace_back("The directory is on tmpfs: all commits are lost on power failure.");
   else if (measured.sync.p50_us < sync_us_believable)
     found.push_back(
-        fmt::format("A sync takes {}: faster than a disk can keep anything. What acknowledges it may lose "
-                    "commits when the power fails.",
+        fmt::format("A sync takes {}, which is faster than a disk can persist data. A volatile write cache may "
+                    "lose commits on power failure.",
                     time(measured.sync.p50_us)));
   if (measured.sync.p99_us > election_us)
     found.push_back(
-        fmt::format("One sync in a hundred takes {}, longer than followers wait for a leader: raise "
-                    "raft.election_ticks, or use another disk.",
+        fmt::format("The p99 sync latency of {} exceeds the default election timeout. Raise "
+                    "raft.election_ticks or use a faster disk.",
                     time(measured.sync.p99_us)));
   if (measured.machine.cores < 2)
-    found.emplace_back("There is one processor only: the loop, the disk and the network share it.");
+    found.emplace_back("Only one CPU is available for the event loop, disk I/O and network I/O.");
   if (!measured.machine.clock_is_synchronized) {
     found.emplace_back(
-        "The kernel does not say that the clock is synchronized (NTP). Deadlines are judged by it, and a "
-        "leader that "
-        "finds itself 5 s off hands over.");
+        "The clock is not synchronized (NTP). Deadlines depend on it, and a leader whose clock is off by 5 s "
+        "gives up leadership.");
   }
   return found;
 }

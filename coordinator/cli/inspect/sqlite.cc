@@ -1,5 +1,5 @@
-// SQLite's files are read through connections that cannot write, so that reading leaves no trace: it creates
-// no file, and does not change the journal mode.
+// SQLite files are inspected through read-only connections, which neither create files nor change the journal
+// mode.
 #include "vow/sqlite.h"
 
 #include <memory>
@@ -29,7 +29,7 @@ class Connection {
     sqlite3_close(is_);
     throw error({.code = "VOW-5151",
                  .what = "SQLite cannot open " + path + ": " + why,
-                 .hint = "check the path, and that this user may read and write the file and its folder",
+                 .hint = "check the path, and that this user can read and write the file and its directory",
                  .xid = {}});
   }
   ~Connection() {
@@ -74,18 +74,18 @@ class SqliteDatabase final : public ParticipantDatabase {
     return all;
   }
 
-  // Triggers that refuse all writers although nothing is prepared, because the table that they read is gone.
+  // Reports guard triggers that block all writes because their table was dropped.
   std::vector<std::string> leaked_locks() override {
     Connection on = reading();
     sqlite::execute(on.get(), "BEGIN");  // so that both reads see the same state
     const std::int64_t guards = sqlite::guards::count(on.get());
     if (guards == 0 || sqlite::records::exist(on.get())) return {};
     return {std::to_string(guards) +
-            " guard triggers (vow_guard_...) refuse all writers, since their table vow_branch is gone"};
+            " guard triggers (vow_guard_...) block all writes because table vow_branch is missing"};
   }
 
   void roll_back(const preparation& which) override {
-    (void)reading();  // throws if there is no file: what follows would create it
+    (void)reading();  // throws if the file is missing; the next line would create it
     sqlite::database in(path_);
     sqlite::rollback_prepared(in, which);
   }

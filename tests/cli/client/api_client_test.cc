@@ -1,4 +1,4 @@
-// How nodes are asked: in turn, following the leader, and never twice for what may have happened.
+// Endpoint failover, leader redirection, and at-most-once delivery of mutating requests.
 #include "coordinator/cli/client/api_client.h"
 
 #include <gmock/gmock.h>
@@ -25,7 +25,7 @@ Client client_of(const std::string& at,
   return Client(options);
 }
 
-// An address at which nobody listens.
+// Returns an address with no listener.
 std::string dead_address() { return "127.0.0.1:" + std::to_string(testing::free_port()); }
 
 wire::ChangeMember body() {
@@ -44,7 +44,7 @@ std::string follower_view(const std::string& leader_http) {
   return api::to_json(cluster);
 }
 
-// What a failing call complains of, and how the command exits.
+// Returns the CommandFailed that `call` throws.
 template <class Call>
 CommandFailed failure_of(const Call& call) {
   try {
@@ -52,55 +52,55 @@ CommandFailed failure_of(const Call& call) {
   } catch (const CommandFailed& failed) {
     return failed;
   }
-  ADD_FAILURE() << "it should have failed";
+  ADD_FAILURE() << "expected CommandFailed";
   return CommandFailed({});
 }
 
-TEST(Client, TriesAddressesInTurn) {
+TEST(Client, TriesEndpointsInOrder) {
   ScriptedNode node;
   node.answer("GET", read_path, read_response);
   const auto answered =
-      client_of(dead_address() + "," + node.address()).call("cannot look", calls::show_versions);
+      client_of(dead_address() + "," + node.address()).call("cannot query", calls::show_versions);
   EXPECT_EQ(answered->records, 1);
   EXPECT_EQ(to_string(answered.node), node.address());
 }
 
-TEST(Client, ComplainsOnceNobodyAnswers) {
+TEST(Client, FailsIfNoNodeIsReachable) {
   const std::string at = dead_address();
   const CommandFailed failed =
-      failure_of([&] { return client_of(at).call("cannot look", calls::show_versions); });
+      failure_of([&] { return client_of(at).call("cannot query", calls::show_versions); });
   EXPECT_EQ(failed.exit(), Exit::error);
   EXPECT_EQ(failed.complaint().code, "VOW-4001");
-  EXPECT_THAT(failed.what(), HasSubstr("cannot look"));
+  EXPECT_THAT(failed.what(), HasSubstr("cannot query"));
   EXPECT_THAT(failed.what(), HasSubstr(at));
 }
 
-TEST(Client, FollowsToTheLeader) {
+TEST(Client, FollowsRedirectToLeader) {
   ScriptedNode follower;
   ScriptedNode leader;
   leader.answer("POST", change_path, R"({"x":"1"})");
   follower.answer("POST", change_path,
-                  R"({"code":"ask_leader","why":"","leader_http":")" + leader.address() + R"("})", 421);
+                  R"({"code":"ask_leader","message":"","leader_http":")" + leader.address() + R"("})", 421);
   const auto answered =
       client_of(follower.address()).call("cannot change", calls::transfer_leadership, body());
   EXPECT_EQ(to_string(answered.node), leader.address());
-  EXPECT_EQ(leader.asked().at(0).body, R"({"node":"7","who":"ann","why":"a test"})");
+  EXPECT_EQ(leader.asked().at(0).body, R"({"node":"7","operator_name":"ann","reason":"a test"})");
 }
 
-TEST(Client, FollowsTwiceAndNoMore) {
+TEST(Client, FollowsAtMostTwoRedirects) {
   ScriptedNode node;
   node.answer("GET", read_path,
-              R"({"code":"ask_leader","why":"no","leader_http":")" + node.address() + R"("})", 421);
+              R"({"code":"ask_leader","message":"no","leader_http":")" + node.address() + R"("})", 421);
   const CommandFailed failed =
-      failure_of([&] { return client_of(node.address()).call("cannot look", calls::show_versions); });
+      failure_of([&] { return client_of(node.address()).call("cannot query", calls::show_versions); });
   EXPECT_EQ(failed.complaint().code, "VOW-3001");
   EXPECT_THAT(node.asked(), SizeIs(3));
 }
 
-TEST(Client, PassesOverANodeThatIsNotReady) {
+TEST(Client, SkipsNodeThatIsNotReady) {
   ScriptedNode starting;
   ScriptedNode node;
-  starting.answer("POST", change_path, R"({"code":"not_ready","why":"nobody leads"})", 503);
+  starting.answer("POST", change_path, R"({"code":"not_ready","message":"no leader"})", 503);
   node.answer("POST", change_path, "{}");
   EXPECT_EQ(to_string(client_of(starting.address() + "," + node.address())
                           .call("cannot", calls::transfer_leadership, body())
@@ -109,15 +109,15 @@ TEST(Client, PassesOverANodeThatIsNotReady) {
   const CommandFailed failed = failure_of([&] {
     return client_of(starting.address()).call("cannot change", calls::transfer_leadership, body());
   });
-  EXPECT_EQ(failed.complaint().why, "nobody leads");
+  EXPECT_EQ(failed.complaint().why, "no leader");
   EXPECT_EQ(failed.complaint().code, "VOW-3002");
   EXPECT_EQ(failed.exit(), Exit::error);
 }
 
-TEST(Client, TakesARefusalAsFinal) {
+TEST(Client, DoesNotRetryRejectedRequest) {
   ScriptedNode node;
   ScriptedNode other;
-  node.answer("POST", change_path, R"({"code":"invalid","why":"no such branch"})", 400);
+  node.answer("POST", change_path, R"({"code":"invalid","message":"no such branch"})", 400);
   const CommandFailed failed = failure_of([&] {
     return client_of(node.address() + "," + other.address())
         .call("cannot change", calls::transfer_leadership, body());
@@ -129,14 +129,14 @@ TEST(Client, TakesARefusalAsFinal) {
 
 TEST(Client, ReportsAnUnknownOutcomeAsUnknown) {
   ScriptedNode node;
-  node.answer("POST", change_path, R"({"code":"unknown","why":"the leader lost its place"})", 500);
+  node.answer("POST", change_path, R"({"code":"unknown","message":"leadership lost"})", 500);
   EXPECT_EQ(failure_of([&] {
               return client_of(node.address()).call("cannot", calls::transfer_leadership, body());
             }).exit(),
             Exit::unknown);
 }
 
-TEST(Client, NeverRepeatsAChangeWhoseAnswerIsLost) {
+TEST(Client, DoesNotResendMutationAfterLostResponse) {
   ScriptedNode node;
   ScriptedNode other;
   node.hang_up_on("POST", change_path);
@@ -151,19 +151,19 @@ TEST(Client, NeverRepeatsAChangeWhoseAnswerIsLost) {
   EXPECT_THAT(other.asked(), IsEmpty());
 }
 
-TEST(Client, RepeatsAQuestionWhoseAnswerIsLost) {
+TEST(Client, RetriesQueryAfterLostResponse) {
   ScriptedNode node;
   ScriptedNode other;
   node.hang_up_on("GET", read_path);
   other.answer("GET", read_path, read_response);
   EXPECT_EQ(
       to_string(
-          client_of(node.address() + "," + other.address()).call("cannot look", calls::show_versions).node),
+          client_of(node.address() + "," + other.address()).call("cannot query", calls::show_versions).node),
       other.address());
 }
 
-TEST(Client, DoesNotWaitForEver) {
-  // It takes the connection and says nothing.
+TEST(Client, TimesOut) {
+  // Accepts connections but never responds.
   Poco::Net::ServerSocket silent(Poco::Net::SocketAddress("127.0.0.1", 0));
   const CommandFailed failed = failure_of([&] {
     return client_of(silent.address().toString(), std::chrono::milliseconds(50))
@@ -172,43 +172,43 @@ TEST(Client, DoesNotWaitForEver) {
   EXPECT_EQ(failed.exit(), Exit::unknown);
 }
 
-TEST(Client, SaysWhenAnAnswerIsNone) {
+TEST(Client, ReportsNonJsonResponse) {
   ScriptedNode node;
   node.answer("GET", read_path, "<html>");
-  EXPECT_EQ(failure_of([&] { return client_of(node.address()).call("cannot look", calls::show_versions); })
+  EXPECT_EQ(failure_of([&] { return client_of(node.address()).call("cannot query", calls::show_versions); })
                 .complaint()
                 .code,
             "VOW-4004");
   node.answer("GET", read_path, "<html>", 502);
-  EXPECT_THAT(failure_of([&] { return client_of(node.address()).call("cannot look", calls::show_versions); })
+  EXPECT_THAT(failure_of([&] { return client_of(node.address()).call("cannot query", calls::show_versions); })
                   .complaint()
                   .why,
               HasSubstr("502"));
 }
 
-TEST(Client, AsksTheLeaderThatAFollowerNames) {
+TEST(Client, PrefersLeaderNamedByFollower) {
   ScriptedNode leader;
   ScriptedNode follower;
   leader.answer("GET", read_path, read_response);
   follower.answer("GET", read_path, read_response);
   follower.answer("GET", "/v1/cluster", follower_view(leader.address()));
-  EXPECT_EQ(to_string(client_of(follower.address()).call_leader("cannot look", calls::show_versions).node),
+  EXPECT_EQ(to_string(client_of(follower.address()).call_leader("cannot query", calls::show_versions).node),
             leader.address());
 }
 
-TEST(Client, AsksAFollowerIfTheLeaderIsGone) {
+TEST(Client, FallsBackToFollowerIfLeaderIsDown) {
   ScriptedNode follower;
   follower.answer("GET", read_path, read_response);
   follower.answer("GET", "/v1/cluster", follower_view(dead_address()));
-  EXPECT_EQ(to_string(client_of(follower.address()).call_leader("cannot look", calls::show_versions).node),
+  EXPECT_EQ(to_string(client_of(follower.address()).call_leader("cannot query", calls::show_versions).node),
             follower.address());
 }
 
-TEST(Client, EscapesWhatGoesIntoAPath) {
+TEST(Client, EscapesPathParameters) {
   ScriptedNode node;
   wire::Saga request;
   request.saga = "a/b?c d&e";
-  failure_of([&] { return client_of(node.address()).call("cannot look", calls::show_saga, request); });
+  failure_of([&] { return client_of(node.address()).call("cannot query", calls::show_saga, request); });
   EXPECT_EQ(node.asked().at(0).path, "/v1/sagas/a%2Fb%3Fc%20d%26e");
 }
 
@@ -217,7 +217,7 @@ TEST(Client, RejectsAResponseOfTheWrongShape) {
   for (const char* response : {"", "[]", R"({"records":"1","members":[]})", R"({"records":1.5,"members":[]})",
                                R"({"records":1,"members":{}})", R"({"records":1})"}) {
     node.answer("GET", read_path, response);
-    EXPECT_EQ(failure_of([&] { return client_of(node.address()).call("cannot look", calls::show_versions); })
+    EXPECT_EQ(failure_of([&] { return client_of(node.address()).call("cannot query", calls::show_versions); })
                   .complaint()
                   .code,
               "VOW-4004")
@@ -225,7 +225,7 @@ TEST(Client, RejectsAResponseOfTheWrongShape) {
   }
 }
 
-TEST(Client, DoesNotClaimThatNothingHappenedAfterAForeignError) {
+TEST(Client, GivesNoRemedyForProxyError) {
   ScriptedNode node;
   node.answer("POST", change_path, R"({"message":"gateway timeout"})", 504);
   EXPECT_THAT(

@@ -29,10 +29,10 @@ class AuditOfServers : public OnServers {
   std::vector<std::string> kinds() {
     std::vector<std::string> all;
     const Said said = say({"audit", "--grace-period", "10ms", "-o", "json"});
-    for (const Json& each : Json::parse(said.out).list("faults")) all.push_back(each.text("kind"));
+    for (const Json& each : Json::parse(said.out).list("violations")) all.push_back(each.text("kind"));
     return all;
   }
-  // A program that knows nothing of Vow prepares something.
+  // Prepares transactions that do not belong to Vow.
   void prepare_of_others() {
     in_orders("begin; insert into purchase values (2); prepare transaction 'vow.mine'");
     const mysql::connection on(money_.connect(money_database_));
@@ -44,7 +44,7 @@ class AuditOfServers : public OnServers {
   CellOfTests& cell_ = shared_cell();
 };
 
-TEST_F(AuditOfServers, OrphansOfADeadCellAreRolledBackAndNothingElse) {
+TEST_F(AuditOfServers, RollsBackOnlyOrphansOfLostCluster) {
   preparation in_orders_left = CellOfTests::of_cell(77);
   const preparation in_money_left = CellOfTests::of_cell(77);
   preparation anothers = CellOfTests::of_cell(78);
@@ -59,9 +59,9 @@ TEST_F(AuditOfServers, OrphansOfADeadCellAreRolledBackAndNothingElse) {
   EXPECT_EQ(listed.exit, Exit::degraded) << listed.err;
   for (const preparation& each : {in_orders_left, in_money_left, anothers, at_work})
     EXPECT_THAT(listed.out, HasSubstr(each.name()));
-  EXPECT_THAT(listed.out, AllOf(HasSubstr("at work"), HasSubstr("of another cell, 78: left behind"),
+  EXPECT_THAT(listed.out, AllOf(HasSubstr("in flight"), HasSubstr("belongs to cluster 78: orphaned"),
                                 Not(HasSubstr("mine"))));
-  EXPECT_EQ(names_in_orders().size(), 4u) << "to list is not to end";
+  EXPECT_EQ(names_in_orders().size(), 4u) << "listing must not roll back";
   EXPECT_EQ(prepared_in_money(), 2u);
 
   const Said ended = say({"doctor", "--orphans", "--cluster-id", "77", "--reason", "lost"});
@@ -74,7 +74,7 @@ TEST_F(AuditOfServers, OrphansOfADeadCellAreRolledBackAndNothingElse) {
   in_money("XA ROLLBACK 'vow.mine'");
 }
 
-TEST_F(AuditOfServers, FindsOrphansAndNotWhatIsAtWork) {
+TEST_F(AuditOfServers, ReportsOrphansButNotBranchesInFlight) {
   preparation at_work = cell_.preparing();
   preparation rolled_back = cell_.preparing();
   const preparation committed = cell_.preparing();
@@ -87,7 +87,7 @@ TEST_F(AuditOfServers, FindsOrphansAndNotWhatIsAtWork) {
   EXPECT_THAT(kinds(), ElementsAre("orphan", "orphan"));
 }
 
-TEST_F(AuditOfServers, FindsRecordsThatDisagreeAndWhatIsHalfDone) {
+TEST_F(AuditOfServers, ReportsMismatchAndPartialCommit) {
   EXPECT_EQ(say({"doctor", "--fix"}).exit, Exit::ok);
   preparation here = cell_.preparing();
   const preparation there = cell_.beside(here, "b");
@@ -103,13 +103,13 @@ TEST_F(AuditOfServers, FindsRecordsThatDisagreeAndWhatIsHalfDone) {
   in_orders(record(cancelled, "cancelled"));
   cell_.commit({here, there});
   cell_.roll_back(cancelled);
-  EXPECT_THAT(kinds(), ElementsAre("half_done"));
+  EXPECT_THAT(kinds(), ElementsAre("partial_commit"));
   in_orders("update vow_branch set state = 'committed'");
   in_money("UPDATE vow_branch SET state = 'cancelled'");
-  EXPECT_THAT(kinds(), UnorderedElementsAre("orphan", "disagreement", "disagreement"));
+  EXPECT_THAT(kinds(), UnorderedElementsAre("orphan", "outcome_mismatch", "outcome_mismatch"));
 }
 
-// Of tests/sdk/databases/mixed: it buys until it is killed, and says "." each time.
+// Runs the buyer of tests/sdk/databases/mixed, which prints "." per purchase until it is killed.
 class Buyer {
  public:
   explicit Buyer(const sdk::ShopPlaces& places) {
@@ -142,11 +142,11 @@ class Buyer {
   int said_ = -1;
 };
 
-TEST_F(AuditOfServers, HoldsAfterHundredsOfPurchasesAndKills) {
+TEST_F(AuditOfServers, PassesAfterPurchasesAndCrashes) {
   PlantedSqlite stock;
-  in_orders("drop table purchase; create table purchase (id serial primary key, coins int)");
+  in_orders("drop table purchase; create table purchase (id serial primary key, amount int)");
   in_money("DROP TABLE account");
-  in_money("CREATE TABLE account (id INT PRIMARY KEY, coins INT NOT NULL) ENGINE=InnoDB");
+  in_money("CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL) ENGINE=InnoDB");
   for (int id = 0; id < 8; ++id) in_money("INSERT INTO account VALUES (" + std::to_string(id) + ", 1000000)");
   stock.run(
       "CREATE TABLE shelf (id INTEGER PRIMARY KEY, things INTEGER); INSERT INTO shelf VALUES (1, 1000000)");
@@ -159,7 +159,7 @@ TEST_F(AuditOfServers, HoldsAfterHundredsOfPurchasesAndKills) {
     const Said during = audit();
     EXPECT_EQ(during.exit, Exit::ok) << during.out << during.err;
   }
-  // What the last one left is ended by the next; until then it may be seen.
+  // The next process recovers the branches of the last one. Until then the audit may report them.
   {
     const Buyer last(places);
     last.wait_for(10);
@@ -169,7 +169,7 @@ TEST_F(AuditOfServers, HoldsAfterHundredsOfPurchasesAndKills) {
   Said said = audit();
   while (said.exit != Exit::ok && std::chrono::steady_clock::now() < until) said = audit();
   EXPECT_EQ(said.exit, Exit::ok) << said.out << said.err;
-  EXPECT_THAT(said.out, HasSubstr("The audit holds."));
+  EXPECT_THAT(said.out, HasSubstr("Audit passed."));
   EXPECT_GE(std::stoi(stock.ask("SELECT count(*) FROM vow_branch WHERE state = 'committed'")), 200);
 }
 

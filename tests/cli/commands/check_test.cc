@@ -4,13 +4,13 @@
 namespace vow::cli {
 namespace {
 
-TEST_F(Verbs, CheckPerfMeasuresAndSaysWhatToExpect) {
+TEST_F(Verbs, CheckPerfPrintsMeasurementsAndEstimates) {
   node_.answer("GET", "/livez", "{}");
   const Said said = say({"check", "perf", "--duration", "20ms", "--data-dir", "/tmp"});
   EXPECT_THAT(said.out, AllOf(ContainsRegex("write and sync 4 KiB in /tmp +[0-9]+ +[0-9]+ +[0-9]+\n"),
                               ContainsRegex("round trip over loopback +[0-9]+ +[0-9]+ +[0-9]+\n"),
                               ContainsRegex("round trip to the node at 127.0.0.1:[0-9]+ +[0-9]+"),
-                              HasSubstr("transactions a second")))
+                              HasSubstr("transactions per second")))
       << said.err;
 }
 
@@ -20,7 +20,7 @@ TEST_F(Verbs, CheckPerfNeedsADirectoryAndNoNode) {
   const Said alone =
       vow_says({"check", "perf", "--duration", "5ms", "--data-dir", "/tmp", "--endpoints", "127.0.0.1:1"});
   EXPECT_THAT(alone.out,
-              AllOf(HasSubstr("No node answers at 127.0.0.1:1"), Not(HasSubstr("round trip to the node"))));
+              AllOf(HasSubstr("No node is reachable at 127.0.0.1:1"), Not(HasSubstr("round trip to the node"))));
 }
 
 }  // namespace

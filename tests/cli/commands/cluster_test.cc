@@ -7,10 +7,11 @@
 namespace vow::cli {
 namespace {
 
-// A leader's view of three voters and a learner, of which the second and the learner are heard, or are not.
+// Returns a leader's view of three voters and a learner. The arguments set whether node 2 and the learner are
+// reachable.
 std::string cluster_of_three(const std::string& second_is_active,
                              const std::string& learner_is_active = "true") {
-  return R"({"node":"1","leading":true,"leader":"1","term":4,"committed":120,"applied":120,"snapshot":100,"members":[
+  return R"({"node":"1","is_leader":true,"leader":"1","term":4,"committed":120,"applied":120,"snapshot":100,"members":[
     {"node":"1","role":"leader","peer":"a:7401","client":"a:7400","http":"","matched":120,"active":true},
     {"node":"2","name":"node-b","role":"follower","peer":"b:7401","client":"b:7400","http":"","matched":90,"active":)" +
          second_is_active + R"(},
@@ -19,38 +20,38 @@ std::string cluster_of_three(const std::string& second_is_active,
          learner_is_active + "}]}";
 }
 
-TEST_F(Verbs, StatusShowsMembersAndWhoLeads) {
+TEST_F(Verbs, StatusShowsMembersAndLeader) {
   node_.answer("GET", "/v1/cluster", cluster_of_three("true"));
   const Said said = say({"cluster", "status"});
   EXPECT_EQ(said.exit, Exit::ok);
   EXPECT_THAT(said.out,
               AllOf(ContainsRegex("2 +node-b +follower +b:7401 +b:7400 +30 +yes\n"),
-                    HasSubstr("Node 1 leads in term 4. Committed up to entry 120, snapshot at 100.\n")));
+                    HasSubstr("Leader: 1. Term: 4. Commit index: 120. Snapshot index: 100.\n")));
 }
 
-TEST_F(Verbs, StatusIsDegradedIfAMemberIsNotHeard) {
+TEST_F(Verbs, StatusIsDegradedIfVoterIsUnreachable) {
   node_.answer("GET", "/v1/cluster", cluster_of_three("false"));
   const Said said = say({"cluster", "status"});
   EXPECT_EQ(said.exit, Exit::degraded);
-  EXPECT_THAT(said.out, AllOf(HasSubstr("The leader does not hear from member node-b (2), which votes."),
-                              HasSubstr("No further member may fail")));
+  EXPECT_THAT(said.out, AllOf(HasSubstr("Member node-b (2) is unreachable from the leader (voter)."),
+                              HasSubstr("loses quorum if one more voter fails")));
   EXPECT_EQ(say({"cluster", "status", "-o", "json"}).exit, Exit::degraded);
 }
 
-TEST_F(Verbs, ALearnerThatIsNotHeardEndangersNothing) {
+TEST_F(Verbs, UnreachableLearnerDoesNotAffectQuorum) {
   node_.answer("GET", "/v1/cluster", cluster_of_three("true", "false"));
   const Said said = say({"cluster", "status"});
   EXPECT_EQ(said.exit, Exit::degraded);
-  EXPECT_THAT(said.out, AllOf(HasSubstr("from member 4, which learns."), Not(HasSubstr("may fail"))));
+  EXPECT_THAT(said.out, AllOf(HasSubstr("Member 4 is unreachable from the leader (learner)."), Not(HasSubstr("voter fail"))));
 }
 
-TEST_F(Verbs, StatusIsDegradedIfNobodyLeads) {
+TEST_F(Verbs, StatusIsDegradedWithoutLeader) {
   node_.answer(
       "GET", "/v1/cluster",
-      R"({"node":"1","leading":false,"leader":"","term":4,"committed":1,"applied":1,"snapshot":0,"members":[]})");
+      R"({"node":"1","is_leader":false,"leader":"","term":4,"committed":1,"applied":1,"snapshot":0,"members":[]})");
   const Said said = say({"cluster", "status"});
   EXPECT_EQ(said.exit, Exit::degraded);
-  EXPECT_THAT(said.out, HasSubstr("Nobody leads"));
+  EXPECT_THAT(said.out, HasSubstr("No leader"));
 }
 
 TEST_F(Verbs, VersionsAreDegradedWhileTheyDiffer) {
@@ -62,8 +63,8 @@ TEST_F(Verbs, VersionsAreDegradedWhileTheyDiffer) {
   node_.answer("GET", "/v1/cluster/versions", members("1"));
   const Said said = say({"cluster", "versions"});
   EXPECT_EQ(said.exit, Exit::degraded);
-  EXPECT_THAT(said.out, AllOf(ContainsRegex("2 +1\n"), HasSubstr("Records of version 1 are written"),
-                              HasSubstr("Newer ones wait until every member runs the newer program.")));
+  EXPECT_THAT(said.out, AllOf(ContainsRegex("2 +1\n"), HasSubstr("writes record version 1"),
+                              HasSubstr("takes effect when all members are upgraded.")));
 }
 
 TEST_F(Verbs, MembersAreChangedByTheirIds) {
@@ -81,12 +82,12 @@ TEST_F(Verbs, MembersAreChangedByTheirIds) {
   const Json added = Json::parse(node_.changes()[0].body);
   EXPECT_EQ(added.text("node"), "7");
   EXPECT_EQ(added.text("peer") + added.text("client") + added.text("http"), "d:1d:2d:3");
-  EXPECT_EQ(Json::parse(node_.changes()[2].body).text("why"), "x");
+  EXPECT_EQ(Json::parse(node_.changes()[2].body).text("reason"), "x");
   EXPECT_EQ(Json::parse(node_.changes()[3].body).text("node"), "7");
 }
 
-// What a node with a new disk says is to be typed as it is, but for the addresses.
-TEST_F(Verbs, TheAdviceToAddANodeIsACommand) {
+// The command that a new node logs must work as printed, apart from the address placeholders.
+TEST_F(Verbs, LoggedAddCommandIsValid) {
   node_.answer("POST", "/v1/cluster/members", "{}");
   const std::string advice = discovery::how_to_add(NodeId(7), "d:1");
   const std::size_t begin = advice.find("`vow ") + 5;
@@ -99,7 +100,7 @@ TEST_F(Verbs, TheAdviceToAddANodeIsACommand) {
   EXPECT_EQ(Json::parse(node_.changes()[0].body).text("peer"), "d:1");
 }
 
-TEST_F(Verbs, WhatIsNoNodeIsNotSent) {
+TEST_F(Verbs, RejectsInvalidNodeIdOrAddress) {
   for (const char* node : {"a", "0", "-1", "18446744073709551616"})
     EXPECT_EQ(say({"cluster", "promote", "--reason", "x", "--", node}).exit, Exit::error) << node;
   EXPECT_EQ(
@@ -119,7 +120,7 @@ TEST_F(Verbs, MemberIsFoundByName) {
   node_.answer("GET", "/v1/cluster", cluster_of_three("true"));
   node_.answer("DELETE", "/v1/cluster/members/2", "{}");
   EXPECT_THAT(say({"cluster", "remove", "node-b", "--reason", "x"}).out,
-              HasSubstr("Node node-b (2) is no member"));
+              HasSubstr("Node node-b (2) removed"));
   for (const char* unknown : {"node-", ""})
     EXPECT_THAT(say({"cluster", "remove", unknown, "--reason", "x"}).err, HasSubstr("no member has"));
   EXPECT_THAT(node_.changes(), SizeIs(1));

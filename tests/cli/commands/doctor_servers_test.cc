@@ -1,4 +1,4 @@
-// `vow doctor` of real servers: what it finds is so, and what it says to do helps.
+// `vow doctor` against real servers: findings are accurate and remedies work.
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
 
@@ -11,7 +11,7 @@ using ::testing::Not;
 
 class DoctorOfServers : public OnServers {
  protected:
-  // "error", "warning", "info" or "ok"; and what is to be done about it.
+  // The result ("error", "warning", "info" or "ok") and remedy of one check.
   struct Result {
     std::string result;
     std::string remedy;
@@ -24,7 +24,7 @@ class DoctorOfServers : public OnServers {
     ADD_FAILURE() << code << " is not in " << said.out;
     return {};
   }
-  // What the remedy says to run is run, and helps.
+  // Checks that the remedy contains `statement`, and that running it fixes the finding.
   void mend(const std::string& url, const std::string& code, const std::string& result,
             const std::string& statement, const std::function<void(const std::string&)>& run) {
     const Result before = check(url, code);
@@ -35,17 +35,17 @@ class DoctorOfServers : public OnServers {
   }
 };
 
-TEST_F(DoctorOfServers, SoundServersAreFine) {
+TEST_F(DoctorOfServers, HealthyServersPass) {
   for (const std::string& url : {postgres_url(), mysql_url()}) {
     const Said said = vow_says({"doctor", "--db", url});
     EXPECT_EQ(said.exit, Exit::ok) << said.out << said.err;
     EXPECT_THAT(said.out,
-                AllOf(HasSubstr("  ok    version\n"), HasSubstr("note  there is no table vow_branch"),
+                AllOf(HasSubstr("  ok    version\n"), HasSubstr("info  there is no table vow_branch"),
                       HasSubstr("0 FAIL, 0 warn")));
   }
 }
 
-TEST_F(DoctorOfServers, FixMakesTablesThatTheAdaptersAccept) {
+TEST_F(DoctorOfServers, FixCreatesUsableTables) {
   const Said said = vow_says({"doctor", "--fix", "--db", postgres_url(), "--db", mysql_url()});
   EXPECT_EQ(said.exit, Exit::ok) << said.out;
   EXPECT_THAT(said.out, Not(HasSubstr("no table vow_branch")));
@@ -60,7 +60,7 @@ TEST_F(DoctorOfServers, FixMakesTablesThatTheAdaptersAccept) {
   }
 }
 
-TEST_F(DoctorOfServers, AServerThatIsNotThereBlocks) {
+TEST_F(DoctorOfServers, UnreachableServerIsAnError) {
   const Said said =
       vow_says({"doctor", "--db", "postgresql://vow@127.0.0.1:1/x", "--db", "mysql://vow@127.0.0.1:1/x"});
   EXPECT_EQ(said.exit, Exit::error);
@@ -68,7 +68,7 @@ TEST_F(DoctorOfServers, AServerThatIsNotThereBlocks) {
                               Not(HasSubstr("  ok "))));
 }
 
-TEST_F(DoctorOfServers, APasswordComesFromTheEnvironment) {
+TEST_F(DoctorOfServers, ReadsPasswordFromEnvironment) {
   in_money("CREATE OR REPLACE USER keeper IDENTIFIED BY 's3cret'");
   in_money("GRANT ALL ON *.* TO keeper");
   const Said refused = vow_says({"doctor", "--db", mysql_url("keeper")});
@@ -79,7 +79,7 @@ TEST_F(DoctorOfServers, APasswordComesFromTheEnvironment) {
   EXPECT_THAT(vow_says({"doctor", "--db", mysql_url("keeper:s3cret")}).out, Not(HasSubstr("s3cret")));
 }
 
-TEST_F(DoctorOfServers, PostgresRemediesHelp) {
+TEST_F(DoctorOfServers, PostgresRemediesWork) {
   const auto run = [this](const std::string& sql) { in_orders(sql); };
   in_orders("drop role if exists clerk; create role clerk login");
   in_orders("revoke select on pg_catalog.pg_prepared_xacts from public");
@@ -96,7 +96,7 @@ TEST_F(DoctorOfServers, PostgresRemediesHelp) {
   in_orders("drop owned by clerk; drop role clerk");
 }
 
-TEST_F(DoctorOfServers, PostgresSettingsAreFoundAndNamed) {
+TEST_F(DoctorOfServers, ReportsPostgresSettings) {
   const auto with = [this](const vow::testing::PostgresSettings& settings, const std::string& code) {
     orders_.restart(settings);
     return check(postgres_url(), code);
@@ -116,7 +116,7 @@ TEST_F(DoctorOfServers, PostgresSettingsAreFoundAndNamed) {
   EXPECT_EQ(check(postgres_url(), "VOW-5114").result, "ok");
 }
 
-TEST_F(DoctorOfServers, MariadbRemediesHelp) {
+TEST_F(DoctorOfServers, MariadbRemediesWork) {
   const auto run = [this](const std::string& sql) { in_money(sql); };
   in_money("CREATE TABLE note (k INT) ENGINE=MyISAM");
   EXPECT_EQ(check(mysql_url(), "VOW-5136").result, "warning");
@@ -144,7 +144,7 @@ TEST_F(DoctorOfServers, MariadbRemediesHelp) {
        [&](const std::string& sql) { run(sql + " clerk"); });
 }
 
-TEST(DoctorOfAServer, FindsThatMariadbMayTearPages) {
+TEST(MariadbDoctor, WarnsIfDoublewriteIsOff) {
   vow::testing::MysqlServer server({.arguments = {"--innodb-doublewrite=OFF", "--log-bin=log"}});
   const std::string url = "mysql://root@localhost/" + server.new_database() + "?socket=" + server.socket();
   const Said said = vow_says({"doctor", "--db", url});

@@ -1,4 +1,4 @@
-// `vow doctor` on SQLite files, and what it makes of what it is told.
+// `vow doctor` with SQLite files, and validation of its flags.
 #include <filesystem>
 
 #include <gmock/gmock.h>
@@ -32,7 +32,7 @@ class DoctorOfSqlite : public ::testing::Test {
     words.insert(words.end(), more.begin(), more.end());
     return vow_says(words, environment);
   }
-  // SQLite before 3.51.3 is a warning by itself.
+  // SQLite before 3.51.3 always causes a warning.
   static Exit fine() { return sqlite3_libversion_number() < 3'051'003 ? Exit::degraded : Exit::ok; }
 
   const vow::testing::TemporaryDirectory directory_;
@@ -40,15 +40,15 @@ class DoctorOfSqlite : public ::testing::Test {
   const std::string url_ = "sqlite:" + path_;
 };
 
-TEST_F(DoctorOfSqlite, ShowsWhatIsWellToo) {
+TEST_F(DoctorOfSqlite, ListsPassedChecks) {
   const Said said = say({});
   EXPECT_EQ(said.exit, fine()) << said.out << said.err;
   EXPECT_THAT(said.out,
               AllOf(HasSubstr(url_ + "\n"), HasSubstr("  ok    encoding\n"),
-                    HasSubstr("  note  there is no table vow_branch yet"), HasSubstr("1 database: 0 FAIL")));
+                    HasSubstr("  info  there is no table vow_branch yet"), HasSubstr("1 database: 0 FAIL")));
 }
 
-TEST_F(DoctorOfSqlite, LooksWithoutATrace) {
+TEST_F(DoctorOfSqlite, DoesNotModifyDatabase) {
   (void)say({});
   std::size_t files = 0;
   for (const auto& each : std::filesystem::directory_iterator(directory_.path())) {
@@ -59,25 +59,25 @@ TEST_F(DoctorOfSqlite, LooksWithoutATrace) {
   EXPECT_THAT(say({}).out, HasSubstr("journal is in mode delete"));
 }
 
-TEST_F(DoctorOfSqlite, FixMakesTheTable) {
+TEST_F(DoctorOfSqlite, FixCreatesTable) {
   const Said said = say({"--fix"});
   EXPECT_THAT(said.out,
-              AllOf(HasSubstr("done  made the table vow_branch"), HasSubstr("  ok    table vow_branch")));
-  EXPECT_THAT(say({"--fix"}).out, HasSubstr("the table vow_branch is there"));
+              AllOf(HasSubstr("fix   created table vow_branch"), HasSubstr("  ok    table vow_branch")));
+  EXPECT_THAT(say({"--fix"}).out, HasSubstr("table vow_branch already exists"));
   run("INSERT INTO vow_branch (xid, branch, nonce, kind, action, state, created_at, deadline) VALUES ('x', "
       "'a', "
       "1, 'xa', '', 'committed', 0, 0)");
 }
 
-TEST_F(DoctorOfSqlite, FixLeavesAnothersTableAlone) {
+TEST_F(DoctorOfSqlite, FixLeavesUnrelatedTableUnchanged) {
   run("CREATE TABLE vow_branch (id INTEGER)");
   const Said said = say({"--fix"});
   EXPECT_EQ(said.exit, Exit::error);
   EXPECT_THAT(said.out, AllOf(HasSubstr("FAIL  the table vow_branch has no xid"), HasSubstr("rename it"),
-                              HasSubstr("Settings of servers are left to you")));
+                              HasSubstr("--fix does not change server settings")));
 }
 
-TEST_F(DoctorOfSqlite, WhatBlocksIsAnError) {
+TEST_F(DoctorOfSqlite, FailedCheckExitsWithError) {
   const std::string utf16 = directory_.path() + "/utf16.db";
   sqlite3* file = nullptr;
   ASSERT_EQ(sqlite3_open(utf16.c_str(), &file), SQLITE_OK);
@@ -89,7 +89,7 @@ TEST_F(DoctorOfSqlite, WhatBlocksIsAnError) {
                               HasSubstr("2 databases: 1 FAIL")));
 }
 
-TEST_F(DoctorOfSqlite, AFileThatIsNotThereIsNotMade) {
+TEST_F(DoctorOfSqlite, DoesNotCreateMissingFile) {
   const std::string missing = directory_.path() + "/missing.db";
   for (const char* fix : {"--fix", "-ojson"}) {
     const Said said = vow_says({"doctor", "--db", "sqlite:" + missing, fix});
@@ -102,10 +102,10 @@ TEST_F(DoctorOfSqlite, AFileThatIsNotThereIsNotMade) {
 TEST_F(DoctorOfSqlite, JsonHasEveryCheck) {
   const Said said = say({"-o", "json"});
   const Json json = Json::parse(said.out);
-  EXPECT_EQ(json.number("blocks"), 0u);
+  EXPECT_EQ(json.number("errors"), 0u);
   const Json one = json.list("databases").at(0);
   EXPECT_EQ(one.text("database"), url_);
-  EXPECT_TRUE(one.truth("reached"));
+  EXPECT_TRUE(one.truth("reachable"));
   std::map<std::string, std::string> results;
   for (const Json& each : one.list("checks")) results[each.text("code")] = each.text("result");
   EXPECT_EQ(results["VOW-5154"], "ok");
@@ -113,27 +113,27 @@ TEST_F(DoctorOfSqlite, JsonHasEveryCheck) {
   EXPECT_GE(results.size(), 10u);
 }
 
-TEST_F(DoctorOfSqlite, TheEnvironmentNamesDatabasesToo) {
+TEST_F(DoctorOfSqlite, ReadsDatabasesFromEnvironment) {
   const Said said = vow_says({"doctor"}, {{"VOW_DB", url_ + " " + url_}});
   EXPECT_THAT(said.out, HasSubstr("2 databases:")) << said.err;
   EXPECT_THAT(vow_says({"doctor", "--db", url_}, {{"VOW_DB", "sqlite:other"}}).out, Not(HasSubstr("other")));
 }
 
-TEST_F(DoctorOfSqlite, WhatCannotBeUnderstoodIsNotRepeated) {
+TEST_F(DoctorOfSqlite, DoesNotEchoInvalidUrl) {
   const Said said = vow_says({"doctor", "--db", "myqsl://clerk:s3cret@db/shop"});
   EXPECT_EQ(said.exit, Exit::error);
   EXPECT_THAT(said.err, AllOf(HasSubstr("must begin with"), Not(HasSubstr("s3cret"))));
-  EXPECT_THAT(vow_says({"doctor"}).err, HasSubstr("no database is named"));
+  EXPECT_THAT(vow_says({"doctor"}).err, HasSubstr("no database specified"));
 }
 
-TEST_F(DoctorOfSqlite, RollingBackWantsACellAReasonAndTheList) {
+TEST_F(DoctorOfSqlite, ValidatesRollbackFlags) {
   EXPECT_THAT(say({"--orphans", "--cluster-id", "7"}).err, HasSubstr("without a reason"));
-  EXPECT_THAT(say({"--orphans", "--cluster-id", "x", "--reason", "r"}).err, HasSubstr("'x' is no cell"));
-  EXPECT_THAT(say({"--cluster-id", "7", "--reason", "r"}).err, HasSubstr("goes with --orphans"));
-  EXPECT_THAT(say({"--orphans", "--fix"}).err, HasSubstr("different things"));
+  EXPECT_THAT(say({"--orphans", "--cluster-id", "x", "--reason", "r"}).err, HasSubstr("invalid cluster ID 'x'"));
+  EXPECT_THAT(say({"--cluster-id", "7", "--reason", "r"}).err, HasSubstr("requires --orphans"));
+  EXPECT_THAT(say({"--orphans", "--fix"}).err, HasSubstr("mutually exclusive"));
 }
 
-TEST(Checklist, KeepsWhatItDoesNotKnow) {
+TEST(Checklist, KeepsUnknownCodes) {
   const auto all = checklist(DatabaseUrl::Kind::sqlite, {{severity::warns, "VOW-9999", "new", "wait"}});
   EXPECT_EQ(all.back().code, "VOW-9999");
   EXPECT_EQ(all.back().found.size(), 1u);

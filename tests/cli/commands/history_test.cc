@@ -1,4 +1,5 @@
-// What became of transactions is known after their leader is gone: by all nodes of a commit, by its own disk of a rollback.
+// Outcomes survive a leader change: every node records commits, and the former leader's disk has its
+// rollbacks.
 #include <chrono>
 #include <thread>
 
@@ -23,7 +24,7 @@ constexpr rpc::CallTimeout call_max{10'000};
 
 class HistoryOfACell : public ::testing::Test {
  protected:
-  // At whom it is, at this moment, that leads.
+  // Runs the command against the current leader.
   Said say(const std::vector<std::string>& arguments) {
     return vow_says(arguments, {{"VOW_ENDPOINTS", cell_.leader().http_address()}});
   }
@@ -68,7 +69,7 @@ class HistoryOfACell : public ::testing::Test {
       vote.xid = xid;
       vote.branch = "a";
       vote.nonce = 7;
-      vote.resource = "nobodys";
+      vote.resource = "unserved";
       vote.ballot = wire::Ballot::prepared;
       EXPECT_EQ(client.vote(vote, call_max)->verdict, wire::Verdict::taken);
       wire::Commit commit;
@@ -83,7 +84,7 @@ class HistoryOfACell : public ::testing::Test {
   }
 
   const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::In::memory};
-  // A busy machine deposes no leader.
+  // A long election timeout prevents elections on a busy machine.
   vow::testing::CellInProcess cell_{3, directory_.path(),
                                     [](auto& config) { config.raft.election_ticks = 60; }};
 };
@@ -97,26 +98,26 @@ TEST_F(HistoryOfACell, SuppliesTheNamesOfCommittedTransactions) {
   EXPECT_THAT(say({"tx", "show", first}).out, HasSubstr(first + ": refund\n"));
 }
 
-TEST_F(HistoryOfACell, OutlivesLeaders) {
+TEST_F(HistoryOfACell, SurvivesLeaderChange) {
   ASSERT_EQ(say_until_all_is_well({"cluster", "versions"}).exit, Exit::ok);
   const std::string undone = rolled_back();
   const std::string done = committed();
-  const auto why = AllOf(HasSubstr(undone + ": order\n"), HasSubstr("said: out of stock\n"));
+  const auto why = AllOf(HasSubstr(undone + ": order\n"), HasSubstr("Message: out of stock\n"));
   EXPECT_THAT(say({"tx", "show", undone}).out, why);
 
   const std::size_t first = cell_.stop_leader();
   const Said without = say({"history"});
   EXPECT_THAT(without.out, ContainsRegex("transaction +" + done + " +refund +committed"));
-  EXPECT_THAT(without.err, HasSubstr("has not said what it knows, such as rollbacks from when it led"));
+  EXPECT_THAT(without.err, HasSubstr("results may omit rollbacks from its terms as leader"));
   EXPECT_EQ(without.exit, Exit::degraded);
 
   cell_.start(first);
-  // Once the others know its new address.
+  // Retries until the other members learn the node's new address.
   const Said all = say_until_all_is_well({"history", "--name", "order"});
   EXPECT_THAT(all.out, ContainsRegex("transaction +" + undone + " +order +rolled_back +out of stock"));
   EXPECT_THAT(all.err, IsEmpty());
   EXPECT_EQ(all.exit, Exit::ok);
-  EXPECT_THAT(say({"tx", "show", undone}).out, why) << "whoever leads now";
+  EXPECT_THAT(say({"tx", "show", undone}).out, why) << "regardless of the current leader";
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 namespace vow::cli {
 namespace {
 
-TEST_F(Verbs, ValidateSaysWhatIsWrongWithAListWithoutACoordinator) {
+TEST_F(Verbs, ValidatesSagaOffline) {
   const vow::testing::TemporaryDirectory folder;
   const auto validated = [&](const std::string& list) {
     const std::string file = folder.path() + "/trip.json";
@@ -15,7 +15,7 @@ TEST_F(Verbs, ValidateSaysWhatIsWrongWithAListWithoutACoordinator) {
     return say({"saga", "validate", file});
   };
   EXPECT_EQ(validated(R"({"name": "trip", "steps": [{"name": "a", "call": "hotels/book"}]})").out,
-            "Nothing is wrong with the steps of trip.\n");
+            "Saga definition trip is valid.\n");
   const Said wrong =
       validated(R"({"name": "trip", "steps": [{"name": "a", "call": "POST http://hotels/book"}]})");
   EXPECT_EQ(wrong.exit, Exit::error);
@@ -25,14 +25,14 @@ TEST_F(Verbs, ValidateSaysWhatIsWrongWithAListWithoutACoordinator) {
 }
 
 TEST_F(Verbs, SagaActionsSendTheirArguments) {
-  node_.answer("POST", "/v1/sagas/" + xid + ".1/act", "{}");
+  node_.answer("POST", "/v1/sagas/" + xid + ".1/actions", "{}");
   EXPECT_EQ(say({"saga", "abort", xid + ".1", "--reason", "cancelled"}).exit, Exit::ok);
   EXPECT_EQ(
       say({"saga", "skip", xid + ".1", "hotel", "--result", "[1]", "--compensated", "--reason", "x"}).exit,
       Exit::ok);
-  EXPECT_EQ(Json::parse(node_.changes().at(0).body).text("act"), to_string(wire::SagaAct::turn_back));
+  EXPECT_EQ(Json::parse(node_.changes().at(0).body).text("action"), to_string(wire::SagaAct::turn_back));
   EXPECT_THAT(node_.changes().at(1).body,
-              AllOf(HasSubstr(R"("step":"hotel","output":[1])"), HasSubstr(R"("undone":true)")));
+              AllOf(HasSubstr(R"("step":"hotel","output":[1])"), HasSubstr(R"("compensated":true)")));
 }
 
 }  // namespace

@@ -12,59 +12,59 @@ const std::string path = "/v1/transactions/" + xid;
 std::string transaction(const std::string& state, const std::string& waiting_for,
                         const std::string& branches = "") {
   return R"({"xid":")" + xid + R"(","state":")" + state + R"(","reason":"","waiting_for":")" + waiting_for +
-         R"(","begun_ms":1000,"deadline_ms":61000,"ended_ms":0,"name":"order","why":"","branches":[)" +
+         R"(","begun_ms":1000,"deadline_ms":61000,"ended_ms":0,"name":"order","message":"","branches":[)" +
          branches + R"(],"forced":[]})";
 }
 
-TEST_F(Verbs, ListShowsWhatTransactionsWaitFor) {
+TEST_F(Verbs, ListShowsBlockedOn) {
   node_.answer(
       "GET", "/v1/transactions",
-      R"({"node":"1","leading":true,"transactions":[)" + transaction("open", "its initiator") + "]}");
+      R"({"node":"1","is_leader":true,"transactions":[)" + transaction("open", "its initiator") + "]}");
   const Said said = say({"tx", "list"});
   EXPECT_EQ(said.exit, Exit::ok) << said.err;
   EXPECT_THAT(said.out, ContainsRegex(xid + " +order +open +.* ago +0 +its initiator\n"));
 }
 
-TEST_F(Verbs, ListPassesItsFilterOn) {
+TEST_F(Verbs, ListSendsFilters) {
   node_.answer("GET", "/v1/transactions?state=open&resource=a%20b&limit=5",
-               R"({"node":"1","leading":true,"transactions":[]})");
+               R"({"node":"1","is_leader":true,"transactions":[]})");
   const Said said = say({"tx", "list", "--state", "open", "--resource", "a b", "--limit", "5"});
-  EXPECT_EQ(said.out, "No transaction fits.\n") << said.err;
+  EXPECT_EQ(said.out, "No transactions found.\n") << said.err;
 }
 
-TEST_F(Verbs, AListThatIsNotTheLeadersIsPartial) {
-  node_.answer("GET", "/v1/transactions", R"({"node":"1","leading":false,"transactions":[]})");
+TEST_F(Verbs, ListFromFollowerIsPartial) {
+  node_.answer("GET", "/v1/transactions", R"({"node":"1","is_leader":false,"transactions":[]})");
   const Said said = say({"tx", "list"});
   EXPECT_EQ(said.exit, Exit::degraded);
   EXPECT_THAT(said.err, HasSubstr("partial"));
 }
 
-TEST_F(Verbs, JsonIsWhatTheNodeSaid) {
+TEST_F(Verbs, JsonOutputMatchesResponse) {
   node_.answer("GET", path, transaction("open", "its initiator"));
   EXPECT_THAT(say({"tx", "show", xid, "-o", "json"}).out,
               AllOf(HasSubstr("\"state\": \"open\""), HasSubstr("\"begun_ms\": 1000")));
 }
 
-TEST_F(Verbs, ShowSpeaksInSentences) {
+TEST_F(Verbs, ShowPrintsBlockedOn) {
   node_.answer("GET", path, transaction("deciding", "a majority of the nodes"));
   const Said said = say({"tx", "show", xid});
   EXPECT_EQ(said.exit, Exit::ok);
-  EXPECT_THAT(said.out, HasSubstr("It is waiting for a majority of the nodes.\n"));
+  EXPECT_THAT(said.out, HasSubstr("Blocked on: a majority of the nodes\n"));
 }
 
-TEST_F(Verbs, AnUnknownOutcomeIsAnExitOfItsOwn) {
+TEST_F(Verbs, UnknownOutcomeHasOwnExitStatus) {
   node_.answer("GET", path, transaction("unknown", ""));
   EXPECT_EQ(say({"tx", "show", xid}).exit, Exit::unknown);
 }
 
-TEST_F(Verbs, WhatIsNoXidIsNotAskedFor) {
+TEST_F(Verbs, RejectsInvalidXidLocally) {
   const Said said = say({"tx", "show", "42"});
   EXPECT_EQ(said.exit, Exit::error);
-  EXPECT_THAT(said.err, HasSubstr("'42' is no xid"));
+  EXPECT_THAT(said.err, HasSubstr("'42' is not a transaction ID"));
   EXPECT_THAT(node_.asked(), IsEmpty());
 }
 
-TEST_F(Verbs, AnAnswerWithoutItsMembersIsNotUnderstood) {
+TEST_F(Verbs, RejectsResponseWithMissingFields) {
   node_.answer("GET", path, R"({"xid":")" + xid + R"("})");
   EXPECT_THAT(say({"tx", "show", xid}).err, AllOf(HasSubstr("VOW-4004"), HasSubstr("state: expected")));
 }
@@ -76,18 +76,18 @@ TEST_F(Verbs, WatchEndsWithTheTransaction) {
   EXPECT_EQ(said.out, "committed\n");
 }
 
-TEST_F(Verbs, WatchGivesUpAndSaysWhetherItIsDecided) {
+TEST_F(Verbs, WatchTimeoutReportsWhetherDecided) {
   node_.answer("GET", path, transaction("open", "its initiator"));
   const Said open = say({"tx", "watch", xid, "--timeout", "3s", "--interval", "50ms"});
   EXPECT_EQ(open.exit, Exit::unknown);
-  EXPECT_EQ(open.out, "open: waiting for its initiator\n") << "said again only when it changes";
+  EXPECT_EQ(open.out, "open: waiting for its initiator\n") << "printed only on change";
   EXPECT_THAT(node_.asked().size(), ::testing::Gt(1u));
 
   node_.answer("GET", path, transaction("committing", "branch 1"));
   EXPECT_EQ(say({"tx", "watch", xid, "--timeout", "5ms", "--interval", "5ms"}).exit, Exit::degraded);
 }
 
-// What `watch` ends with if nothing changes. A state that is missing here is an error of the compiler's.
+// Returns the exit status of `watch` if the state never changes. A missing state is a compile error.
 Exit watched_as(txn::State state) {
   switch (state) {
     case txn::State::open:
@@ -103,7 +103,7 @@ Exit watched_as(txn::State state) {
   return Exit::error;
 }
 
-TEST_F(Verbs, WatchKnowsOfEachStateWhetherItIsDecided) {
+TEST_F(Verbs, WatchHandlesEveryState) {
   const auto expect_exit = [&](std::string_view state, Exit exit) {
     node_.answer("GET", path, transaction(std::string(state), ""));
     EXPECT_EQ(say({"tx", "watch", xid, "--timeout", "1ms", "--interval", "1ms"}).exit, exit) << state;
@@ -118,7 +118,7 @@ TEST_F(Verbs, WatchKnowsOfEachStateWhetherItIsDecided) {
   expect_exit(name(txn::Verdict::unknown), Exit::unknown);
 }
 
-TEST_F(Verbs, AChangeIsRefusedWithoutAReason) {
+TEST_F(Verbs, AdminActionsRequireReason) {
   const std::vector<std::vector<std::string>> changes{
       {"tx", "retry", xid},
       {"tx", "rollback", xid},
@@ -138,17 +138,17 @@ TEST_F(Verbs, AChangeIsRefusedWithoutAReason) {
   EXPECT_THAT(node_.changes(), IsEmpty());
 }
 
-TEST_F(Verbs, RetrySaysWhoAndWhy) {
+TEST_F(Verbs, RetrySendsOperatorAndReason) {
   node_.answer("POST", path + "/retry", "{}");
   EXPECT_EQ(say({"tx", "retry", xid, "--reason", "disk replaced"}).exit, Exit::ok);
   ASSERT_THAT(node_.changes(), SizeIs(1));
   const Json body = Json::parse(node_.changes()[0].body);
-  EXPECT_EQ(body.text("why"), "disk replaced");
-  EXPECT_EQ(body.text("who"), who_am_i());
+  EXPECT_EQ(body.text("reason"), "disk replaced");
+  EXPECT_EQ(body.text("operator_name"), who_am_i());
   EXPECT_THAT(who_am_i(), ::testing::MatchesRegex("[^@]+@[^@]+"));
 }
 
-TEST_F(Verbs, ResolveRecordsWhatBecameOfABranch) {
+TEST_F(Verbs, ResolveSendsBranchOutcome) {
   node_.answer("POST", path + "/branches/b-1/force", "{}");
   EXPECT_EQ(say({"tx", "resolve", xid, "b-1", "--rolled-back", "--reason", "lost"}).exit, Exit::ok);
   EXPECT_FALSE(Json::parse(node_.changes().at(0).body).truth("committed"));
@@ -156,7 +156,7 @@ TEST_F(Verbs, ResolveRecordsWhatBecameOfABranch) {
   EXPECT_TRUE(Json::parse(node_.changes().at(1).body).truth("committed"));
 }
 
-TEST_F(Verbs, ResolveWantsExactlyOneOutcome) {
+TEST_F(Verbs, ResolveRequiresExactlyOneOutcome) {
   for (const std::vector<std::string>& outcome :
        {std::vector<std::string>{}, {"--committed", "--rolled-back"}}) {
     std::vector<std::string> arguments{"tx", "resolve", xid, "b-1", "--reason", "x"};
@@ -168,7 +168,7 @@ TEST_F(Verbs, ResolveWantsExactlyOneOutcome) {
 
 TEST_F(Verbs, UnknownResponseFieldsAreSkippedAndKeptInJson) {
   node_.answer("GET", path, R"({"priority":{"level":7},)" + transaction("open", "").substr(1));
-  EXPECT_THAT(say({"tx", "show", xid}).out, HasSubstr("It is open"));
+  EXPECT_THAT(say({"tx", "show", xid}).out, HasSubstr("State: open"));
   EXPECT_THAT(say({"tx", "show", xid, "-o", "json"}).out, HasSubstr("\"level\": 7"));
 }
 

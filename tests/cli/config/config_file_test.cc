@@ -1,4 +1,4 @@
-// The form of the configuration file.
+// Parsing of the configuration file.
 #include "coordinator/cli/config/config_file.h"
 
 #include <gmock/gmock.h>
@@ -29,24 +29,24 @@ TEST(ConfigFile, HasSectionsDottedKeysAndComments) {
 
 std::string value_of(const std::string& text) {
   const ParsedFile parsed = parse_config_file("key = " + text, "f");
-  return parsed.given.size() == 1 && parsed.complaints.empty() ? parsed.given.front().value : "(refused)";
+  return parsed.given.size() == 1 && parsed.complaints.empty() ? parsed.given.front().value : "(rejected)";
 }
 
-TEST(ConfigFile, QuotesKeepBlanksAndHashes) {
+TEST(ConfigFile, QuotesPreserveSpacesAndHashes) {
   EXPECT_EQ(value_of("\"a # b\""), "a # b");
   EXPECT_EQ(value_of("'a \" b'"), "a \" b");
   EXPECT_EQ(value_of("true"), "true");
   EXPECT_EQ(value_of("\"\""), "");
 }
 
-TEST(ConfigFile, ListsBecomeCommas) {
+TEST(ConfigFile, JoinsArraysWithCommas) {
   EXPECT_EQ(value_of("[\"a:7401\", 'b:7401', 'c:7401']"), "a:7401,b:7401,c:7401");
   EXPECT_EQ(value_of("[]"), "");
   EXPECT_EQ(value_of("[\"a:7401\",]"), "a:7401");
   EXPECT_EQ(value_of("['[::1]:7400']"), "[::1]:7400");
 }
 
-TEST(ConfigFile, WhatCannotBeReadIsNamedWithItsLine) {
+TEST(ConfigFile, ReportsErrorsWithLineNumber) {
   for (const char* line : {"listen", "[client", "= 3", "a b = 3", "key = \"open", "key = 'a' b",
                            "key = a\"b\"", "key = a:7400", "key = 1.5", "key = [1]"}) {
     const ParsedFile parsed = parse_config_file(std::string("\n") + line, "vow.toml");
@@ -56,7 +56,7 @@ TEST(ConfigFile, WhatCannotBeReadIsNamedWithItsLine) {
   }
 }
 
-TEST(ConfigFile, AKeyIsSetOnce) {
+TEST(ConfigFile, RejectsDuplicateKey) {
   for (const char* text :
        {"[client]\nthreads = 2\nthreads = 3\n", "'client.threads' = 2\n[client]\nthreads = 3\n"}) {
     const ParsedFile parsed = parse_config_file(text, "vow.toml");

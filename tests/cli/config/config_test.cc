@@ -1,4 +1,4 @@
-// Which value is in force, and what is said of those that cannot be.
+// Precedence and validation of settings.
 #include "coordinator/cli/config/config.h"
 
 #include <gmock/gmock.h>
@@ -22,10 +22,10 @@ server::ServeConfig config_of(const std::vector<Given>& given) {
   return effective.ok() ? effective->config : server::ServeConfig{};
 }
 
-// Everything that is said, as it is shown.
+// Returns all errors as they are printed.
 std::string refusal_of(const std::vector<Given>& given) {
   const auto effective = resolve(given);
-  if (effective.ok()) return "(taken)";
+  if (effective.ok()) return "(accepted)";
   std::string text;
   for (const Complaint& complaint : effective.error()) text += to_string(complaint) + "\n";
   return text;
@@ -43,21 +43,21 @@ const Given in_file{"client.threads", "3", "vow.toml:7"};
 const Given in_variable{"client.threads", "4", "VOW_CLIENT_THREADS"};
 const Given in_flag{"client.threads", "5", "--client.threads"};
 
-TEST(Config, AFlagOutweighsAVariableOutweighsTheFileOutweighsTheDefault) {
+TEST(Config, PrecedenceIsFlagVariableFileDefault) {
   EXPECT_EQ(config_of({}).client.threads, 2u);
   EXPECT_EQ(config_of({in_file}).client.threads, 3u);
   EXPECT_EQ(config_of({in_file, in_variable}).client.threads, 4u);
   EXPECT_EQ(config_of({in_file, in_variable, in_flag}).client.threads, 5u);
 }
 
-TEST(Config, SaysWhereEachValueComesFrom) {
+TEST(Config, RecordsOriginOfEachValue) {
   EXPECT_EQ(setting_of({}, "client.threads").origin, "default");
   EXPECT_EQ(setting_of({in_file}, "client.threads").origin, "vow.toml:7");
   EXPECT_EQ(setting_of({in_file, in_variable}, "client.threads").origin, "VOW_CLIENT_THREADS");
   EXPECT_THAT(resolve({})->settings, SizeIs(config_keys().size()));
 }
 
-TEST(Config, DefaultsAreAllowedAndListenOnLoopbackOnly) {
+TEST(Config, DefaultsAreValidAndListenOnLoopback) {
   const server::ServeConfig config = config_of({});
   EXPECT_EQ(config.client.listen, (Endpoint{"127.0.0.1", 7400}));
   EXPECT_EQ(config.peer.listen, (Endpoint{"127.0.0.1", 7401}));
@@ -67,12 +67,12 @@ TEST(Config, DefaultsAreAllowedAndListenOnLoopbackOnly) {
   EXPECT_THAT(config.cluster.initial, IsEmpty());
 }
 
-TEST(Config, WhatIsAdvertisedIsWhatIsListenedOnUnlessTold) {
+TEST(Config, AdvertiseDefaultsToListenAddress) {
   EXPECT_EQ(config_of({{"peer.listen", "10.0.0.1:1", "f:1"}}).peer.advertise, (Endpoint{"10.0.0.1", 1}));
   EXPECT_EQ(config_of({{"peer.advertise", "a:2", "f:1"}}).peer.advertise, (Endpoint{"a", 2}));
 }
 
-TEST(Config, EveryKeyReachesAMemberOfItsOwn) {
+TEST(Config, EveryKeyHasDistinctField) {
   std::set<const void*> members;
   server::ServeConfig config;
   for (const Key& key : config_keys()) {
@@ -83,53 +83,53 @@ TEST(Config, EveryKeyReachesAMemberOfItsOwn) {
   EXPECT_THAT(members, SizeIs(config_keys().size()));
 }
 
-TEST(Config, AnUnknownKeySuggestsTheNearest) {
+TEST(Config, SuggestsNearestKey) {
   EXPECT_THAT(
       refusal_of({{"client.lisen", "a:1", "vow.toml:3"}}),
       AllOf(HasSubstr("client.lisen"), HasSubstr("(vow.toml:3)"), HasSubstr("Did you mean client.listen?")));
 }
 
-TEST(Config, AValueOutOfBoundsNamesKeyOriginValueAndWhatIsAllowed) {
+TEST(Config, InvalidValueErrorHasKeyOriginAndRange) {
   EXPECT_THAT(refusal_of({{"client.threads", "65", "VOW_CLIENT_THREADS"}}),
               AllOf(HasSubstr("client.threads"), HasSubstr("'65'"), HasSubstr("(VOW_CLIENT_THREADS)"),
                     HasSubstr("1 to 64")));
   EXPECT_THAT(refusal_of({{"raft.tick", "50", "vow.toml:1"}}), HasSubstr("250ms"));
-  EXPECT_THAT(refusal_of({{"delivery.policy", "fastest", "f:1"}}), HasSubstr("least_latency"));
+  EXPECT_THAT(refusal_of({{"delivery.default_policy", "fastest", "f:1"}}), HasSubstr("least_latency"));
   EXPECT_THAT(refusal_of({{"cluster.join", "yes", "f:1"}}), HasSubstr("true or false"));
   EXPECT_THAT(refusal_of({{"client.listen", "", "f:1"}}), HasSubstr("an address"));
 }
 
-TEST(Config, BoundsAreAllowedThemselves) {
+TEST(Config, BoundsAreInclusive) {
   EXPECT_EQ(config_of({{"client.threads", "64", "f:1"}}).client.threads, 64u);
   EXPECT_EQ(config_of({{"client.threads", "1", "f:1"}}).client.threads, 1u);
 }
 
-TEST(Config, AllThatIsWrongIsSaidAtOnce) {
+TEST(Config, ReportsAllErrors) {
   EXPECT_THAT(
       resolve({{"a.b", "1", "f:1"}, {"client.threads", "0", "f:2"}, {"log.level", "loud", "f:3"}}).error(),
       SizeIs(3));
 }
 
-TEST(Config, AResourceMayHaveItsOwnPolicy) {
+TEST(Config, SupportsPerResourcePolicy) {
   const server::ServeConfig config = config_of({{"delivery.policy.payments-db", "weighted", "f:1"}});
   EXPECT_EQ(config.delivery.policy, "round_robin");
   EXPECT_THAT(config.delivery.policy_of, ElementsAre(Pair("payments-db", "weighted")));
   EXPECT_THAT(refusal_of({{"delivery.policy.payments-db", "fair", "f:1"}}),
-              HasSubstr("payments-db cannot be 'fair'"));
+              HasSubstr("payments-db value 'fair'"));
 }
 
-TEST(Config, AFounderIsInItsOwnList) {
+TEST(Config, InitialMembersMustIncludeSelf) {
   const Given initial{"cluster.initial", "a:7401,b:7401,c:7401", "f:1"};
-  EXPECT_THAT(refusal_of({initial}), HasSubstr("does not name this node"));
+  EXPECT_THAT(refusal_of({initial}), HasSubstr("does not include this node"));
   EXPECT_THAT(config_of({initial, {"peer.advertise", "b:7401", "f:2"}}).cluster.initial, SizeIs(3));
 }
 
-TEST(Config, AMemberThatListensEverywhereSaysWhereItIsReached) {
+TEST(Config, WildcardListenRequiresAdvertise) {
   const Given join{"cluster.join", "true", "f:1"};
   const Given everywhere{"http.listen", "0.0.0.0:7480", "f:2"};
   EXPECT_THAT(refusal_of({join, everywhere}), HasSubstr("http.advertise is not set"));
   EXPECT_TRUE(resolve({join, everywhere, {"http.advertise", "a:7480", "f:3"}}).ok());
-  EXPECT_TRUE(resolve({everywhere}).ok()) << "a single node has nobody to tell";
+  EXPECT_TRUE(resolve({everywhere}).ok()) << "a single node needs no advertised address";
 }
 
 TEST(Config, LimitsTheLengthOfTheNodeName) {
@@ -137,11 +137,11 @@ TEST(Config, LimitsTheLengthOfTheNodeName) {
   EXPECT_THAT(refusal_of({{"node.name", std::string(129, 'n'), "f:1"}}), HasSubstr("node.name is 129 bytes"));
 }
 
-TEST(Config, SettingsThatContradictEachOtherAreRefused) {
+TEST(Config, RejectsConflictingSettings) {
   EXPECT_THAT(refusal_of({{"raft.heartbeat_ticks", "5", "f:1"}}), HasSubstr("raft.election_ticks"));
-  EXPECT_THAT(refusal_of({{"transactions.timeout_max", "30s", "f:1"}}), HasSubstr("timeout_default"));
+  EXPECT_THAT(refusal_of({{"transactions.timeout_max", "30s", "f:1"}}), HasSubstr("default_timeout"));
   EXPECT_THAT(refusal_of({{"cluster.join", "true", "f:1"}, {"cluster.initial", "127.0.0.1:7401", "f:2"}}),
-              HasSubstr("exclude each other"));
+              HasSubstr("mutually exclusive"));
 }
 
 TEST(Variables, AreNamedAfterTheirKeys) {
@@ -150,13 +150,13 @@ TEST(Variables, AreNamedAfterTheirKeys) {
   EXPECT_THAT(parsed.complaints, IsEmpty());
 }
 
-TEST(Variables, ThatLookLikeOursAndAreNotAreRefused) {
+TEST(Variables, RejectsLikelyTypos) {
   EXPECT_THAT(given_by({{"VOW_CLIENT_LISTNE", "a:1"}}).complaints, SizeIs(1));
   EXPECT_THAT(given_by({{"VOW_NODE_DTA", "/x"}}).complaints.at(0).todo, HasSubstr("VOW_NODE_DATA"));
   EXPECT_THAT(given_by({{"VOW_CLEINT_THREADS", "2"}}).complaints, SizeIs(1));
 }
 
-TEST(Variables, OfOthersAreLeftAlone) {
+TEST(Variables, IgnoresUnrelatedVariables) {
   EXPECT_THAT(given_by({{"VOW_ENDPOINTS", "a:1"},
                         {"VOW_SERVICE_HOST", "10.0.0.1"},
                         {"VOW_CLIENT_SERVICE_HOST", "10.0.0.1"},

@@ -1,4 +1,4 @@
-// A transaction in words.
+// Output of `vow tx show`.
 #include "coordinator/cli/format/tx.h"
 
 #include <gmock/gmock.h>
@@ -26,7 +26,7 @@ struct Shown {
 
 wire::TransactionShown transaction_of(const Shown& shown) {
   const json::Object object =
-      parse_json(R"({"xid":"xid0","name":"","why":"","ended_ms":0,"state":")" + shown.state +
+      parse_json(R"({"xid":"xid0","name":"","message":"","ended_ms":0,"state":")" + shown.state +
                  R"(","reason":")" + shown.reason + R"(","waiting_for":")" + shown.waiting_for +
                  R"(","begun_ms":10000,"deadline_ms":70000,"branches":[)" + shown.branches +
                  R"(],"forced":[)" + shown.forced + "]}");
@@ -41,79 +41,78 @@ std::string words_of(const Shown& shown, std::uint64_t now_ms = 22'000) {
 }
 
 const std::string failing_branch =
-    R"({"branch":"b1","nonce":99,"resource":"payments-db","standing":"prepared","attempts":3,
+    R"({"branch":"b1","nonce":99,"resource":"payments-db","state":"prepared","attempts":3,
         "last_error":"connection refused","next_attempt_in_ms":2000})";
 
-TEST(Describe, TellsOfATransactionAsAPersonWould) {
+TEST(Describe, FormatsFailingTransaction) {
   EXPECT_EQ(words_of({.state = "committing",
                       .reason = "",
                       .waiting_for = "branch b1 of payments-db to commit: attempt 3 failed",
                       .branches = failing_branch,
                       .forced = ""}),
             "Transaction xid0\n"
-            "It is committed, for good; not every branch has confirmed it yet.\n"
-            "Begun 12s ago; its deadline is in 48s.\n"
-            "It is waiting for branch b1 of payments-db to commit: attempt 3 failed.\n"
+            "State: committing (the commit is final; not all branches have confirmed it)\n"
+            "Started 12s ago; deadline in 48s.\n"
+            "Blocked on: branch b1 of payments-db to commit: attempt 3 failed\n"
             "\n"
-            "BRANCH  RESOURCE     STANDING  ATTEMPTS  NEXT IN  LAST ERROR          NONCE\n"
-            "b1      payments-db  prepared  3         2.0s     connection refused  99\n"
+            "BRANCH  RESOURCE     STATE     ATTEMPTS  RETRY IN  LAST ERROR          NONCE\n"
+            "b1      payments-db  prepared  3         2.0s      connection refused  99\n"
             "\n"
-            "It is tried again by itself. Once the cause is mended, `vow tx retry xid0 --reason ...` does so "
-            "at once.\n"
-            "A branch that can never finish is ended in its database by hand, and then here:\n"
+            "The branch is retried automatically. To retry immediately: vow tx retry xid0 --reason ...\n"
+            "If it can never succeed, finish it manually in its database, then run:\n"
             "  vow tx resolve xid0 b1 --committed --reason ...\n");
 }
 
-TEST(Describe, HasASentenceForEachState) {
-  // name() says `?` of numbers that are no states.
+TEST(Describe, DescribesEveryState) {
+  // name() returns "?" for values that are not states.
   int number = 0;
   for (; name(static_cast<txn::State>(number)) != "?"; ++number) {
     const std::string state(name(static_cast<txn::State>(number)));
-    EXPECT_THAT(words_of({.state = state}), Not(HasSubstr("It is " + state + ".\n")));
+    EXPECT_THAT(words_of({.state = state}), Not(HasSubstr("State: " + state + "\n")));
   }
   EXPECT_GE(number, 6);
   for (const auto verdict : {txn::Verdict::rolled_back, txn::Verdict::nothing_to_commit,
                              txn::Verdict::forgotten, txn::Verdict::unknown})
     EXPECT_THAT(words_of({.state = std::string(name(verdict))}),
-                Not(HasSubstr("It is " + std::string(name(verdict)) + ".\n")));
-  EXPECT_THAT(words_of({.state = "of_a_later_version"}), HasSubstr("It is of_a_later_version.\n"));
+                Not(HasSubstr("State: " + std::string(name(verdict)) + "\n")));
+  EXPECT_THAT(words_of({.state = "of_a_later_version"}), HasSubstr("State: of_a_later_version\n"));
 }
 
-TEST(Describe, NeverSaysUndoneOfWhatIsOnlyBeingUndone) {
-  EXPECT_THAT(words_of({.state = "rolling_back"}), HasSubstr("not every branch has confirmed"));
+TEST(Describe, DistinguishesRollingBackFromRolledBack) {
+  EXPECT_THAT(words_of({.state = "rolling_back"}), HasSubstr("not all branches have confirmed"));
   EXPECT_THAT(words_of({.state = "rolled_back"}), HasSubstr("It is rolled back: it can never commit."));
 }
 
 TEST(Describe, ExplainsTheReason) {
   EXPECT_THAT(words_of({.state = "rolled_back", .reason = "vote_refused"}),
-              AllOf(HasSubstr("A branch said that it cannot commit."), HasSubstr("vow explain VOW-2103")));
+              AllOf(HasSubstr("A branch voted against the commit."), HasSubstr("vow explain VOW-2103")));
   EXPECT_THAT(words_of({.state = "rolled_back", .reason = "of_a_later_version"}),
               HasSubstr("of_a_later_version"));
 }
 
-TEST(Describe, AdvisesTheOutcomeThatTheTransactionHas) {
+TEST(Describe, SuggestsResolvingWithDecidedOutcome) {
   EXPECT_THAT(words_of({.state = "rolling_back", .branches = failing_branch}), HasSubstr("b1 --rolled-back"));
   EXPECT_THAT(words_of({.state = "open", .branches = failing_branch}), Not(HasSubstr("vow tx resolve")));
 }
 
-TEST(Describe, ShowsWhoForcedWhatAndWhy) {
+TEST(Describe, ShowsForcedBranches) {
   EXPECT_THAT(
       words_of(
           {.state = "committed",
-           .forced = R"({"branch":"b1","committed":false,"at_ms":12000,"who":"ann@ops","why":"disk lost"})"}),
-      HasSubstr("Branch b1 was forced: ann@ops said that it rolled back, 10s ago: disk lost\n"));
+           .forced = R"({"branch":"b1","committed":false,"at_ms":12000,"operator_name":"ann@ops","reason":"disk lost"})"}),
+      HasSubstr("Branch b1 was resolved by ann@ops as rolled back 10s ago: disk lost\n"));
 }
 
-TEST(Describe, ToleratesClocksThatDiffer) {
-  EXPECT_THAT(words_of({}, 9'000), HasSubstr("Begun just now; its deadline is in 1m 1s."));
-  EXPECT_THAT(words_of({}, 75'000), HasSubstr("its deadline was 5.0s ago."));
+TEST(Describe, ToleratesClockSkew) {
+  EXPECT_THAT(words_of({}, 9'000), HasSubstr("Started just now; deadline in 1m 1s."));
+  EXPECT_THAT(words_of({}, 75'000), HasSubstr("deadline passed 5.0s ago."));
 }
 
-TEST(Describe, LetsNobodySteerTheTerminal) {
-  EXPECT_THAT(words_of({.waiting_for = R"(\u001b[2J\nmore)"}), HasSubstr("It is waiting for  [2J more.\n"));
+TEST(Describe, StripsControlCharacters) {
+  EXPECT_THAT(words_of({.waiting_for = R"(\u001b[2J\nmore)"}), HasSubstr("Blocked on:  [2J more\n"));
 }
 
-TEST(IsOver, OnlyOnceNothingIsWaitedFor) {
+TEST(IsFinished, RequiresDecisionAndNoBlocker) {
   EXPECT_FALSE(is_over(transaction_of({.state = "open"})));
   EXPECT_FALSE(is_over(transaction_of({.state = "committing"})));
   EXPECT_FALSE(is_over(transaction_of({.state = "rolling_back"})));

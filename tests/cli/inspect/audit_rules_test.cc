@@ -1,4 +1,4 @@
-// What counts as a fault, and what is merely in flight.
+// Classification of branches as violations or in flight.
 #include "coordinator/cli/inspect/audit_rules.h"
 
 #include <gmock/gmock.h>
@@ -50,44 +50,44 @@ std::vector<std::string> judged(const std::vector<LookedAt>& all, std::uint64_t 
   return kinds(judge(all, now_ms).faults);
 }
 
-TEST(Audit, WhatIsPreparedAndNotDecidedIsAtWork) {
+TEST(Audit, UndecidedBranchIsInFlight) {
   const AuditResult result = judge({with_prepared(prepared_in(1), Outcome::open)}, late_ms);
   EXPECT_THAT(result.faults, IsEmpty());
   EXPECT_EQ(result.counts.prepared, 1u);
   EXPECT_EQ(result.counts.at_work, 1u);
 }
 
-TEST(Audit, WhatIsPreparedThoughItIsDecidedIsAnOrphan) {
+TEST(Audit, DecidedPreparedBranchIsOrphan) {
   EXPECT_THAT(judged({with_prepared(prepared_in(1), Outcome::rolled_back)}), ElementsAre("orphan"));
   EXPECT_THAT(judged({with_prepared(prepared_in(1), Outcome::committed)}), ElementsAre("orphan"));
 }
 
-TEST(Audit, WhileAnotherBranchOfItIsCommittedItIsHalfDone) {
+TEST(Audit, CommittedSiblingMeansPartialCommit) {
   const LookedAt committed = with_ended(prepared_in(1, "b"), true, Outcome::committed);
   EXPECT_THAT(judged({with_prepared(prepared_in(1), Outcome::committed), committed}),
-              ElementsAre("half_done"));
+              ElementsAre("partial_commit"));
   EXPECT_THAT(judged({with_prepared(prepared_in(2), Outcome::committed), committed}), ElementsAre("orphan"))
-      << "that one is of another transaction";
+      << "the committed branch belongs to another transaction";
 }
 
-TEST(Audit, WhatAnotherCellHasPreparedIsAnOrphanOnceItsDeadlineIsPast) {
+TEST(Audit, ForeignBranchIsOrphanAfterDeadline) {
   const LookedAt one = with_prepared(prepared_in(1), Outcome::not_ours);
   EXPECT_THAT(judged({one}, soon_ms), IsEmpty());
   EXPECT_THAT(judged({one}, late_ms), ElementsAre("orphan"));
-  EXPECT_THAT(judge({one}, late_ms).faults[0].what, HasSubstr("cell 7"));
+  EXPECT_THAT(judge({one}, late_ms).faults[0].what, HasSubstr("cluster 7"));
 }
 
-TEST(Audit, EffectsThatAreNotTheOutcomeDisagree) {
+TEST(Audit, DetectsOutcomeMismatch) {
   const preparation which = prepared_in(1);
   EXPECT_THAT(judged({with_ended(which, true, Outcome::committed)}), IsEmpty());
   EXPECT_THAT(judged({with_ended(which, false, Outcome::rolled_back)}), IsEmpty());
-  EXPECT_THAT(judged({with_ended(which, false, Outcome::open)}), IsEmpty()) << "who refuses rolls back first";
-  EXPECT_THAT(judged({with_ended(which, true, Outcome::rolled_back)}), ElementsAre("disagreement"));
-  EXPECT_THAT(judged({with_ended(which, true, Outcome::open)}), ElementsAre("disagreement"));
-  EXPECT_THAT(judged({with_ended(which, false, Outcome::committed)}), ElementsAre("disagreement"));
+  EXPECT_THAT(judged({with_ended(which, false, Outcome::open)}), IsEmpty()) << "a refusing branch rolls back first";
+  EXPECT_THAT(judged({with_ended(which, true, Outcome::rolled_back)}), ElementsAre("outcome_mismatch"));
+  EXPECT_THAT(judged({with_ended(which, true, Outcome::open)}), ElementsAre("outcome_mismatch"));
+  EXPECT_THAT(judged({with_ended(which, false, Outcome::committed)}), ElementsAre("outcome_mismatch"));
 }
 
-TEST(Audit, OfWorkThatWasAllOfItsTransactionTheCoordinatorKnowsNothing) {
+TEST(Audit, AcceptsOnePhaseCommit) {
   for (const Outcome outcome : {Outcome::open, Outcome::rolled_back}) {
     LookedAt one = with_ended(prepared_in(1), true, outcome);
     one.ended[0].kept_as = "onephase";
@@ -95,21 +95,21 @@ TEST(Audit, OfWorkThatWasAllOfItsTransactionTheCoordinatorKnowsNothing) {
   }
 }
 
-TEST(Audit, ALockOfNobodyIsLeaked) {
+TEST(Audit, ReportsLeakedLock) {
   LookedAt one;
   one.leaked_locks = {"3 guard triggers"};
   EXPECT_THAT(judged({one}), ElementsAre("leaked_lock"));
 }
 
-TEST(Audit, WhatNobodyRemembersIsNeitherGoodNorBad) {
+TEST(Audit, ForgottenOutcomeIsInconclusive) {
   const AuditResult result = judge({with_ended(prepared_in(1), true, Outcome::not_known)}, late_ms);
   EXPECT_THAT(result.faults, IsEmpty());
   EXPECT_EQ(result.counts.not_known, 1u);
   EXPECT_TRUE(result.counts.is_nothing());
 }
 
-// As of all that ended yesterday.
-TEST(Audit, ACommittedRowAgreesWithATransactionOfWhichOnlyThatItCommittedIsRemembered) {
+// The normal case for older transactions.
+TEST(Audit, CommittedRecordMatchesCompactedDecision) {
   const AuditResult result =
       judge({with_ended(prepared_in(1), true, Outcome::transaction_committed)}, late_ms);
   EXPECT_THAT(result.faults, IsEmpty());
@@ -118,7 +118,7 @@ TEST(Audit, ACommittedRowAgreesWithATransactionOfWhichOnlyThatItCommittedIsRemem
   EXPECT_EQ(result.counts.not_known, 0u);
 }
 
-TEST(Audit, ACancelledRowOfSuchATransactionAgreesOnlyIfItsBranchIsCommittedBesideIt) {
+TEST(Audit, CancelledRecordOfCompactedDecisionNeedsCommittedRetry) {
   LookedAt one = with_ended(prepared_in(1), false, Outcome::transaction_committed);
   AuditResult result = judge({one}, late_ms);
   EXPECT_THAT(result.faults, IsEmpty());
@@ -133,7 +133,7 @@ TEST(Audit, ACancelledRowOfSuchATransactionAgreesOnlyIfItsBranchIsCommittedBesid
   EXPECT_EQ(result.counts.ended, 2u);
 }
 
-TEST(Audit, WhatIsPreparedOfSuchATransactionIsAnOrphan) {
+TEST(Audit, PreparedBranchOfCompactedDecisionIsOrphan) {
   EXPECT_THAT(judged({with_prepared(prepared_in(1), Outcome::transaction_committed)}, late_ms),
               ElementsAre("orphan"));
 }
@@ -149,14 +149,14 @@ TEST(Audit, CountsTransactionsOnce) {
   EXPECT_FALSE(result.counts.is_nothing());
 }
 
-TEST(Audit, OnlyWhatIsAFaultTwiceIsOne) {
+TEST(Audit, ReportsOnlyPersistentViolations) {
   const Fault orphan{Fault::Kind::orphan, "db", prepared_in(1), "", ""};
   Fault half_done = orphan;
   half_done.kind = Fault::Kind::half_done;
   const Fault another{Fault::Kind::orphan, "db", prepared_in(2), "", ""};
   const Fault elsewhere{Fault::Kind::orphan, "other", prepared_in(1), "", ""};
   EXPECT_THAT(kinds(in_both({orphan}, {another, elsewhere})), IsEmpty());
-  EXPECT_THAT(kinds(in_both({orphan, another}, {half_done})), ElementsAre("half_done"))
+  EXPECT_THAT(kinds(in_both({orphan, another}, {half_done})), ElementsAre("partial_commit"))
       << "it is the same branch";
 }
 

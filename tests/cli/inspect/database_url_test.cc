@@ -1,4 +1,4 @@
-// Databases as people name them.
+// Parsing and redaction of database URLs.
 #include "coordinator/cli/inspect/database_url.h"
 
 #include <gmock/gmock.h>
@@ -16,7 +16,7 @@ DatabaseUrl parsed(const std::string& text) {
   return url.ok() ? *url : DatabaseUrl();
 }
 
-TEST(DatabaseUrls, OfPostgresAreLibpqsOwn) {
+TEST(DatabaseUrls, PassesPostgresUrlToLibpq) {
   for (const std::string text :
        {"postgresql://vow@db.example:5433/shop?sslmode=require", "postgres:///shop?host=/run/postgresql"}) {
     const DatabaseUrl url = parsed(text);
@@ -26,7 +26,7 @@ TEST(DatabaseUrls, OfPostgresAreLibpqsOwn) {
   }
 }
 
-TEST(DatabaseUrls, OfMysqlNameUserHostPortAndDatabase) {
+TEST(DatabaseUrls, ParsesMysqlUrl) {
   const DatabaseUrl url = parsed("mysql://clerk:p%40ss@db.example:3307/shop");
   EXPECT_EQ(url.kind, DatabaseUrl::Kind::mysql);
   EXPECT_EQ(url.user, "clerk");
@@ -37,19 +37,19 @@ TEST(DatabaseUrls, OfMysqlNameUserHostPortAndDatabase) {
   EXPECT_EQ(url.socket, "");
 }
 
-TEST(DatabaseUrls, OfMysqlMayNameASocket) {
+TEST(DatabaseUrls, ParsesMysqlSocket) {
   const DatabaseUrl url = parsed("mariadb://clerk@localhost/shop?socket=/run/mysqld/mysqld.sock");
   EXPECT_EQ(url.socket, "/run/mysqld/mysqld.sock");
   EXPECT_EQ(url.port, 3306);
 }
 
-TEST(DatabaseUrls, OfSqliteAreAPath) {
+TEST(DatabaseUrls, ParsesSqlitePath) {
   EXPECT_EQ(parsed("sqlite:stock.db").path, "stock.db");
   EXPECT_EQ(parsed("sqlite:/var/lib/stock.db").path, "/var/lib/stock.db");
   EXPECT_EQ(parsed("sqlite:///var/lib/stock.db").path, "/var/lib/stock.db");
 }
 
-TEST(DatabaseUrls, AreShownWithoutTheirPasswords) {
+TEST(DatabaseUrls, RedactsPasswords) {
   for (const char* text :
        {"postgresql://vow:s3cret@db/shop", "mysql://vow:s3cret@db/shop",
         "mysql://vow:s3cret:@db/shop?socket=/a@b", "postgresql://vow@db/shop?password=s3cret&sslmode=require",
@@ -60,7 +60,7 @@ TEST(DatabaseUrls, AreShownWithoutTheirPasswords) {
   }
 }
 
-TEST(DatabaseUrls, SayWhatTheyLack) {
+TEST(DatabaseUrls, ReportsMalformedUrls) {
   const auto problem = [](const std::string& text) {
     const auto url = parse_database_url(text);
     return url.ok() ? std::string() : url.error();
@@ -68,7 +68,7 @@ TEST(DatabaseUrls, SayWhatTheyLack) {
   EXPECT_THAT(problem("mysql://db/shop"), HasSubstr("no user"));
   EXPECT_THAT(problem("mysql://clerk@db"), HasSubstr("no database"));
   EXPECT_THAT(problem("mysql://clerk@db/shop?charset=utf8"), HasSubstr("charset"));
-  EXPECT_THAT(problem("mysql://clerk@db:many/shop"), HasSubstr("cannot be read"));
+  EXPECT_THAT(problem("mysql://clerk@db:many/shop"), HasSubstr("malformed URL"));
   EXPECT_THAT(problem("sqlite:"), HasSubstr("no file"));
   EXPECT_THAT(problem("oracle://db/shop"), HasSubstr("must begin with postgresql://"));
   EXPECT_THAT(problem(""), HasSubstr("must begin with"));

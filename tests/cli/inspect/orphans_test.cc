@@ -1,4 +1,4 @@
-// Whose what is prepared is, and that only a dead cell's is touched.
+// `vow doctor --orphans` attributes branches to clusters and rolls back only those of a lost cluster.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -31,75 +31,75 @@ class Orphans : public ::testing::Test {
   PlantedSqlite stock_;
 };
 
-TEST_F(Orphans, NoneIsFine) {
+TEST_F(Orphans, SucceedsWithoutBranches) {
   const Said said = say({});
   EXPECT_EQ(said.exit, Exit::ok) << said.err;
-  EXPECT_THAT(said.out, HasSubstr("Nothing is prepared under a name of Vow's."));
+  EXPECT_THAT(said.out, HasSubstr("No prepared branches found."));
 }
 
-TEST_F(Orphans, WhatThisCellHasAtWorkIsNoOrphan) {
+TEST_F(Orphans, BranchInFlightIsNotOrphaned) {
   const preparation mine = cell_.preparing();
   stock_.prepare(mine);
   const Said said = say({});
   EXPECT_EQ(said.exit, Exit::ok) << said.err;
   EXPECT_THAT(said.out, ContainsRegex(mine.name() + " +" + std::to_string(cell_.number()) +
-                                      " +[0-9.]+m?s +xa +at work: not decided yet +" + stock_.url()));
+                                      " +[0-9.]+m?s +xa +in flight: not decided yet +" + stock_.url()));
 }
 
-TEST_F(Orphans, WhatIsDecidedIsBeingEndedForAMinute) {
+TEST_F(Orphans, DecidedBranchIsOrphanedAfterOneMinute) {
   const preparation mine = cell_.preparing();
   stock_.prepare(mine);
   cell_.roll_back(mine);
-  EXPECT_THAT(say({}).out, HasSubstr("rolled back: being ended"));
+  EXPECT_THAT(say({}).out, HasSubstr("rolled back: finishing"));
   EXPECT_EQ(say({}).exit, Exit::ok);
   stock_.run("UPDATE vow_branch SET created_at = created_at - 120000");
-  EXPECT_THAT(say({}).out, HasSubstr("rolled back: left behind"));
+  EXPECT_THAT(say({}).out, HasSubstr("rolled back: orphaned"));
   EXPECT_EQ(say({}).exit, Exit::degraded);
-  EXPECT_TRUE(is_prepared(mine)) << "to list is not to end";
+  EXPECT_TRUE(is_prepared(mine)) << "listing must not roll back";
 }
 
-TEST_F(Orphans, OfAnotherCellAreLeftAlone) {
+TEST_F(Orphans, ListingLeavesForeignBranchesPrepared) {
   const preparation theirs = CellOfTests::of_cell(77);
   stock_.run("CREATE TABLE vow_none (a)");
   stock_.prepare(CellOfTests::of_cell(77, 0));
-  EXPECT_THAT(say({}).out, AllOf(HasSubstr("of another cell, 77"), Not(HasSubstr("left behind"))));
-  EXPECT_EQ(say({}).exit, Exit::ok) << "its transaction may be at work";
+  EXPECT_THAT(say({}).out, AllOf(HasSubstr("belongs to cluster 77"), Not(HasSubstr("orphaned"))));
+  EXPECT_EQ(say({}).exit, Exit::ok) << "its transaction may be in flight";
   stock_.run("UPDATE vow_branch SET xid = '" + theirs.xid + "'");
-  EXPECT_THAT(say({}).out, HasSubstr("of another cell, 77: left behind"));
+  EXPECT_THAT(say({}).out, HasSubstr("belongs to cluster 77: orphaned"));
   EXPECT_EQ(say({}).exit, Exit::degraded);
   EXPECT_TRUE(is_prepared(theirs));
 }
 
-TEST_F(Orphans, OfADeadCellAreRolledBackWhenSomebodySaysWhy) {
+TEST_F(Orphans, RollsBackExpiredBranchesOfLostCluster) {
   const preparation young = CellOfTests::of_cell(77, 0);
   stock_.prepare(young);
   const Said too_early = say({"--cluster-id", "77", "--reason", "lost"});
   EXPECT_EQ(too_early.exit, Exit::error);
-  EXPECT_THAT(too_early.out, HasSubstr("left: its transaction's deadline is not past"));
+  EXPECT_THAT(too_early.out, HasSubstr("skipped: the deadline has not passed"));
   EXPECT_TRUE(is_prepared(young));
 
   const preparation old = CellOfTests::of_cell(77);
   stock_.run("UPDATE vow_branch SET xid = '" + old.xid + "'");
-  EXPECT_EQ(say({"--cluster-id", "78", "--reason", "lost"}).exit, Exit::ok) << "nothing is that cell's";
+  EXPECT_EQ(say({"--cluster-id", "78", "--reason", "lost"}).exit, Exit::ok) << "that cluster has no branches";
   EXPECT_TRUE(is_prepared(old));
   const Said said = say({"--cluster-id", "77", "--reason", "lost in the fire"});
   EXPECT_EQ(said.exit, Exit::ok) << said.out << said.err;
   EXPECT_THAT(said.out, HasSubstr("rolled back"));
-  EXPECT_THAT(said.err, AllOf(HasSubstr("cell 77"), HasSubstr(who_am_i()), HasSubstr("lost in the fire")));
+  EXPECT_THAT(said.err, AllOf(HasSubstr("cluster 77"), HasSubstr(who_am_i()), HasSubstr("lost in the fire")));
   EXPECT_FALSE(is_prepared(old));
-  stock_.run("INSERT INTO item VALUES (9)");  // writers go on
+  stock_.run("INSERT INTO item VALUES (9)");  // writes are no longer blocked
 }
 
-TEST_F(Orphans, TheCellThatAnswersIsNotDead) {
+TEST_F(Orphans, RejectsRollbackForRunningCluster) {
   const preparation mine = cell_.preparing();
   stock_.prepare(mine);
   const Said said = say({"--cluster-id", std::to_string(cell_.number()), "--reason", "mistaken"});
   EXPECT_EQ(said.exit, Exit::error);
-  EXPECT_THAT(said.err, AllOf(HasSubstr("that cell answers"), HasSubstr("VOW-4006")));
+  EXPECT_THAT(said.err, AllOf(HasSubstr("that cluster is running"), HasSubstr("VOW-4006")));
   EXPECT_TRUE(is_prepared(mine));
 }
 
-TEST_F(Orphans, ThatNobodyAnswersMustBeSaid) {
+TEST_F(Orphans, RequiresOfflineFlagIfUnreachable) {
   const preparation theirs = CellOfTests::of_cell(77);
   const preparation young = CellOfTests::of_cell(77, 0);
   stock_.prepare(young);
@@ -112,14 +112,14 @@ TEST_F(Orphans, ThatNobodyAnswersMustBeSaid) {
   EXPECT_FALSE(is_prepared(theirs));
 }
 
-TEST_F(Orphans, AnActionIsItsProgramsToUndo) {
+TEST_F(Orphans, SkipsTccBranches) {
   stock_.prepare(cell_.preparing());
   stock_.run("DELETE FROM vow_branch");
   const preparation theirs = CellOfTests::of_cell(77);
   stock_.record({theirs.xid, "-a", 3}, "tcc", "prepared");
   const Said said = say({"--cluster-id", "77", "--reason", "lost"});
   EXPECT_EQ(said.exit, Exit::error);
-  EXPECT_THAT(said.out, HasSubstr("left: its program alone can undo it (tcc)"));
+  EXPECT_THAT(said.out, HasSubstr("skipped: only the application can cancel it (tcc)"));
   EXPECT_TRUE(is_prepared(theirs));
 }
 
@@ -127,11 +127,11 @@ TEST_F(Orphans, AreListedAsJson) {
   const preparation mine = cell_.preparing();
   stock_.prepare(mine);
   const Json json = Json::parse(say({"-o", "json"}).out);
-  EXPECT_EQ(json.number("cell"), cell_.number());
+  EXPECT_EQ(json.number("cluster_id"), cell_.number());
   const Json one = json.list("prepared").at(0);
   EXPECT_EQ(one.text("name"), mine.name());
   EXPECT_EQ(one.text("outcome"), "open");
-  EXPECT_FALSE(one.truth("left_behind"));
+  EXPECT_FALSE(one.truth("orphaned"));
   EXPECT_FALSE(one.truth("rolled_back"));
 }
 

@@ -1,4 +1,4 @@
-// What is made of a coordinator's answers.
+// Mapping of coordinator verdicts to outcomes.
 #include "coordinator/cli/inspect/outcome_query.h"
 
 #include <atomic>
@@ -11,7 +11,7 @@
 namespace vow::cli {
 namespace {
 
-// A verdict that is missing here is an error of the compiler's.
+// A missing verdict is a compile error.
 Outcome outcome_by(txn::Verdict verdict) {
   switch (verdict) {
     case txn::Verdict::committed:
@@ -35,7 +35,7 @@ Outcome outcome_by(txn::Verdict verdict) {
   return Outcome::not_known;
 }
 
-TEST(CellAsked, CallsNothingCommittedOrRolledBackThatIsNotFinal) {
+TEST(OutcomeQuerier, MapsOnlyFinalVerdictsToFinalOutcomes) {
   rpc::Served served;
   std::atomic<txn::Verdict> verdict{txn::Verdict::committed};
   served.coordinator.on_outcome = [&](const auto&, const auto&, auto) { return txn::Answer{verdict.load()}; };
@@ -43,14 +43,14 @@ TEST(CellAsked, CallsNothingCommittedOrRolledBackThatIsNotFinal) {
   CellAsked cell({{"127.0.0.1", served.port}}, std::chrono::milliseconds(1));
   for (int number = 1; number < 100; ++number) {
     verdict = static_cast<txn::Verdict>(number);
-    // name() says `unknown` of numbers that are no verdicts.
+    // name() returns "unknown" for values that are not verdicts.
     if (name(verdict.load()) == "unknown" && verdict != txn::Verdict::unknown) continue;
     const std::vector<Outcome> outcomes = cell.outcomes({CellOfTests::of_cell(7)});
     EXPECT_EQ(outcomes.at(0), outcome_by(verdict)) << name(verdict.load());
   }
 }
 
-TEST(CellAsked, KnowsThatATransactionWasCommittedThoughItsPreparationsAreForgotten) {
+TEST(OutcomeQuerier, RecognizesCompactedCommit) {
   rpc::Served served;
   served.coordinator.on_outcome = [&](const auto&, const auto&, auto) {
     return txn::Answer{txn::Verdict::forgotten, txn::Reason::only_bit_left};

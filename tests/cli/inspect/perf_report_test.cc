@@ -1,4 +1,4 @@
-// What is made of measured figures.
+// Interpretation of benchmark results.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -19,7 +19,7 @@ Measured good() {
   return measured;
 }
 
-TEST(Latency, IsReadFromTheSortedFigures) {
+TEST(Latency, ComputesPercentiles) {
   std::vector<double> figures;
   for (int i = 100; i > 0; --i) figures.push_back(i);
   const Latency latency = latency_of(figures);
@@ -30,29 +30,29 @@ TEST(Latency, IsReadFromTheSortedFigures) {
   EXPECT_EQ(latency_of({7}).p99_us, 7);
 }
 
-TEST(Expectations, AddUpWhatOneCommitWaitsFor) {
-  EXPECT_THAT(expectations(good()), Contains(HasSubstr("about 500 transactions a second")));
-  EXPECT_THAT(expectations(good()), Contains(HasSubstr("100 about 50000")));
+TEST(Estimates, SumSyncAndRoundTrip) {
+  EXPECT_THAT(expectations(good()), Contains(HasSubstr("about 500 transactions per second")));
+  EXPECT_THAT(expectations(good()), Contains(HasSubstr("100 clients: up to 50000")));
 }
 
-TEST(Expectations, NameTheLimit) {
-  EXPECT_THAT(expectations(good()), Contains(HasSubstr("processors and the network limit")));
+TEST(Estimates, NameTheBottleneck) {
+  EXPECT_THAT(expectations(good()), Contains(HasSubstr("Bottleneck: CPU and network")));
   Measured slow = good();
   slow.sync.p50_us = 4'000;
-  EXPECT_THAT(expectations(slow), Contains(HasSubstr("The disk limits")));
+  EXPECT_THAT(expectations(slow), Contains(HasSubstr("Bottleneck: disk")));
 }
 
 TEST(Warnings, AreNoneForAGoodMachine) { EXPECT_THAT(warnings(good()), IsEmpty()); }
 
-TEST(Warnings, DoubtASyncThatIsTooFast) {
+TEST(Warnings, ReportImplausiblyFastSync) {
   Measured measured = good();
   measured.sync.p50_us = 3;
   EXPECT_THAT(warnings(measured), Contains(HasSubstr("faster than a disk")));
   measured.machine.disk_is_memory = true;
-  EXPECT_THAT(warnings(measured), Contains(HasSubstr("lies in memory")));
+  EXPECT_THAT(warnings(measured), Contains(HasSubstr("is on tmpfs")));
 }
 
-TEST(Warnings, NameWhatWouldUnseatALeader) {
+TEST(Warnings, ReportSlowSyncClockAndSingleCpu) {
   Measured measured = good();
   measured.sync.p99_us = 600'000;
   EXPECT_THAT(warnings(measured), Contains(HasSubstr("raft.election_ticks")));
@@ -61,7 +61,7 @@ TEST(Warnings, NameWhatWouldUnseatALeader) {
   EXPECT_THAT(warnings(measured), Contains(HasSubstr("NTP")));
   measured = good();
   measured.machine.cores = 1;
-  EXPECT_THAT(warnings(measured), Contains(HasSubstr("one processor")));
+  EXPECT_THAT(warnings(measured), Contains(HasSubstr("one CPU")));
 }
 
 }  // namespace
