@@ -32,8 +32,8 @@ std::string Explanation::advice() const {
   if (!retryable) return std::string(todo);
   return std::string(todo) +
          " Run the transaction again only if the application received this error with the outcome "
-         "`rolled_back`. If it "
-         "is reported from phase two, recovery or a saga step, do not: Vow retries automatically.";
+         "`rolled_back`. If it is reported from phase two, recovery or a saga step, do not: Vow retries "
+         "automatically.";
 }
 
 std::string code_of(txn::Verdict verdict) {

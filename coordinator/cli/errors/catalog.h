@@ -1,15 +1,13 @@
-// The catalogue behind `vow explain`: what a code means, why it happens, what to do.
+// The error catalog behind `vow explain` and docs/errors.md. Codes are never reused.
 //
-// A code is never given to something else. Its number says where it comes from:
-//
-//   VOW-10xx  why a node or a command does not start
-//   VOW-20xx  verdicts that need a word (txn::Verdict)
-//   VOW-21xx  why a transaction was rolled back or a request refused (txn::Reason)
-//   VOW-30xx  why a request was not carried out (services::Problem)
-//   VOW-40xx  what the command line itself runs into
-//   VOW-50xx  what the participant SDK runs into by itself
-//   VOW-51xx  why a participant's database cannot be used as it is set up
-//   VOW-52xx  why work in a participant's database could not be done now
+//    VOW-10xx  configuration and startup
+//    VOW-20xx  transaction verdicts (txn::Verdict)
+//    VOW-21xx  reasons for a rollback or rejection (txn::Reason)
+//    VOW-30xx  API errors
+//    VOW-40xx  the command line
+//    VOW-50xx  the participant SDK
+//    VOW-51xx  configuration of participant databases
+//    VOW-52xx  operations in participant databases
 #pragma once
 
 #include <span>
@@ -24,24 +22,24 @@ namespace vow::cli {
 struct Explanation {
   std::string_view chapter;
   std::string_view code;
-  std::string_view name;  // as the API has it, or a few words
+  std::string_view name;  // the name in the API, or a short title
   std::string_view meaning;
   std::string_view why;
   std::string_view todo;
-  // True if a transaction that fails with this code may be rerun. `todo` must not say so itself, because the same code
-  // can be reported for a committed transaction.
+  // True if a transaction that fails with this code may be rerun. `remedy` must not say so itself, because
+  // the same code can be reported for a committed transaction.
   bool retryable = false;
 
-  // Returns `todo`, followed by the conditions for a rerun if the code is retryable.
+  // Returns `remedy`, followed by the conditions for a rerun if the code is retryable.
   [[nodiscard]] std::string advice() const;
 };
 
-// In ascending order of codes.
+// Returns all entries in ascending order of code.
 [[nodiscard]] std::span<const Explanation> explanations();
-// By code in any case, with or without `VOW-`, or by name; null if there is none.
+// Finds an entry by name or by code (case-insensitive, `VOW-` optional). Returns null if there is none.
 [[nodiscard]] const Explanation* find_explanation(std::string_view code_or_name);
 
-// Empty for what needs no explanation.
+// These return the catalog code, or an empty string if the value has no entry.
 [[nodiscard]] std::string code_of(txn::Verdict verdict);
 [[nodiscard]] std::string code_of(txn::Reason reason);
 [[nodiscard]] std::string code_of(services::Problem::Code problem);

@@ -1,4 +1,4 @@
-// The parts of the catalogue that are about the databases of participants.
+// Catalog entries for participant databases, in ascending order of code.
 #pragma once
 
 #include <span>
@@ -7,9 +7,9 @@
 
 namespace vow::cli {
 
-// VOW-51xx, in ascending order of codes: what they are like.
+// Returns VOW-51xx: database configuration.
 [[nodiscard]] std::span<const Explanation> database_explanations();
-// VOW-52xx, likewise: what is done in them.
+// Returns VOW-52xx: database operations.
 [[nodiscard]] std::span<const Explanation> branch_explanations();
 
 }  // namespace vow::cli

@@ -1,4 +1,4 @@
-// The word that somebody probably meant.
+// Suggestions for misspelled names.
 #pragma once
 
 #include <string>
@@ -7,7 +7,8 @@
 
 namespace vow::cli {
 
-// The candidate that the fewest edits make of `word`; the first of several. Empty if there is no candidate.
+// Returns the first candidate with the smallest edit distance to `word`, or an empty string if there are no
+// candidates.
 [[nodiscard]] std::string nearest(std::string_view word, const std::vector<std::string>& candidates);
 
 }  // namespace vow::cli

@@ -20,7 +20,7 @@ std::string message_of(const Complaint& complaint) {
 std::string to_string(const Complaint& complaint) {
   std::string text = "vow: " + message_of(complaint);
   if (!complaint.todo.empty()) text += "\n  " + complaint.todo;
-  if (!complaint.code.empty()) text += fmt::format("\n  More: vow explain {}", complaint.code);
+  if (!complaint.code.empty()) text += fmt::format("\n  See: vow explain {}", complaint.code);
   return text;
 }
 

@@ -1,4 +1,4 @@
-// How `vow` says that something did not work: what failed, where, why, and what to do. And how it exits.
+// Errors and exit statuses of the command line.
 #pragma once
 
 #include <exception>
@@ -9,28 +9,28 @@ namespace vow::cli {
 
 enum class Exit : int {
   ok = 0,
-  error = 1,     // nothing happened, or what was asked for is not so
-  degraded = 2,  // it works, and something needs attention
-  unknown = 3,   // it may have happened: ask again
+  error = 1,     // the command or a check failed
+  degraded = 2,  // the command succeeded, but found a problem
+  unknown = 3,   // the request may have taken effect
 };
 
-// The code of complaints about something that a node does not know.
+// The code of the API's `not_found` error.
 inline constexpr const char* code_of_not_found = "VOW-3006";
 
 struct Complaint {
   std::string what;
-  std::string where{};  // a file and line, a variable, a flag, an address; may be empty
+  std::string where{};  // a file and line, variable, flag or address; may be empty
   std::string why{};
   std::string todo{};
-  std::string code{};  // of errors/catalog.h; may be empty
+  std::string code{};  // from errors/catalog.h; may be empty
 };
 
-// Several lines, the first of which begins with `vow: `.
+// Formats the diagnostic as one or more lines, starting with `vow: `.
 [[nodiscard]] std::string to_string(const Complaint& complaint);
 // Returns one line of JSON with the members `code`, `message` and `remedy`.
 [[nodiscard]] std::string to_json_line(const Complaint& complaint);
 
-// Ends the command. Caught in one place, command_line.cc.
+// Aborts the command. Reported by `run` in command_line.cc.
 class CommandFailed : public std::exception {
  public:
   explicit CommandFailed(Complaint complaint, Exit exit = Exit::error)

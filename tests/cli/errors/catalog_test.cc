@@ -1,4 +1,4 @@
-// Everything that has a name in an answer has an explanation.
+// Every reason and error code has a catalog entry.
 #include "coordinator/cli/errors/catalog.h"
 
 #include <filesystem>
@@ -17,7 +17,7 @@ namespace {
 using ::testing::IsEmpty;
 using ::testing::Not;
 
-// Of the participant SDK, as its sources have them. Runs at the root of the repository.
+// Returns the SDK error codes in the files under `directory`, which is relative to the repository root.
 std::set<std::string> codes_in(const std::string& folder) {
   const std::regex code("VOW-5[0-2][0-9]{2}");
   std::set<std::string> codes;
@@ -33,7 +33,7 @@ std::set<std::string> codes_in(const std::string& folder) {
 }
 
 TEST(Explain, EveryReasonHasACode) {
-  // name() says `none` of numbers that are no reasons.
+  // name() returns "none" for values that are not reasons.
   std::size_t reasons = 0;
   for (int number = 1; number < 100; ++number) {
     const auto reason = static_cast<txn::Reason>(number);
@@ -46,7 +46,7 @@ TEST(Explain, EveryReasonHasACode) {
   EXPECT_GE(reasons, 18u);
 }
 
-TEST(Explain, EveryProblemHasACode) {
+TEST(Explain, EveryApiErrorHasACode) {
   for (int number = 1; number <= static_cast<int>(services::Problem::Code::unknown); ++number) {
     const auto problem = static_cast<services::Problem::Code>(number);
     const Explanation* entry = find_explanation(code_of(problem));
@@ -62,12 +62,12 @@ TEST(Explain, EveryCodeOfTheParticipantSdkIsExplained) {
     EXPECT_NE(find_explanation(code), nullptr) << code << " is not explained";
 }
 
-TEST(Explain, VerdictsThatSpeakForThemselvesHaveNone) {
+TEST(Explain, OrdinaryVerdictsHaveNoCode) {
   EXPECT_EQ(code_of(txn::Verdict::committed), "");
   EXPECT_EQ(code_of(txn::Verdict::forgotten), "VOW-2004");
 }
 
-TEST(Explain, CodesAscendAndAreNeverUsedTwice) {
+TEST(Explain, CodesAreUniqueAndSorted) {
   std::string_view last;
   for (const Explanation& each : explanations()) {
     EXPECT_LT(last, each.code);
@@ -78,7 +78,7 @@ TEST(Explain, CodesAscendAndAreNeverUsedTwice) {
   }
 }
 
-TEST(Explain, IsAskedByCodeOrByName) {
+TEST(Explain, FindsEntryByCodeOrName) {
   const Explanation* refused = find_explanation("VOW-2103");
   ASSERT_NE(refused, nullptr);
   EXPECT_EQ(refused->name, "vote_refused");
@@ -94,7 +94,7 @@ const std::regex& rerun_advice() {
 }
 
 // A saga step can be a whole transaction, so every code of the SDK can be reported for work that Vow retries.
-TEST(Explain, NoCodeOfTheSdkAdvisesARerunUnconditionally) {
+TEST(Explain, SdkEntriesNeverAdviseUnconditionalRerun) {
   for (const Explanation& each : explanations()) {
     if (!each.code.starts_with("VOW-5") || each.todo.starts_with("Do not run")) continue;
     EXPECT_FALSE(std::regex_search(std::string(each.todo), rerun_advice())) << each.code;
@@ -103,7 +103,7 @@ TEST(Explain, NoCodeOfTheSdkAdvisesARerunUnconditionally) {
               ::testing::HasSubstr("phase two, recovery or a saga step, do not"));
 }
 
-TEST(Explain, NoHintOfTheSdkAdvisesARerun) {
+TEST(Explain, SdkRemediesNeverAdviseRerun) {
   const std::regex comment_or_literal_break(R"(//[^\n]*|"\s+")");
   for (const auto& file : std::filesystem::recursive_directory_iterator("participant-sdk")) {
     if (file.path().filename() != "errors.h" && file.path().filename() != "error_mapping.cc") continue;

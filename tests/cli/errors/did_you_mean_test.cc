@@ -5,7 +5,7 @@
 namespace vow::cli {
 namespace {
 
-TEST(Nearest, IsTheWordWithTheFewestEdits) {
+TEST(Nearest, ReturnsWordWithSmallestEditDistance) {
   EXPECT_EQ(nearest("statu", {"start", "status", "stop"}), "status");
   EXPECT_EQ(nearest("x", {}), "");
 }
