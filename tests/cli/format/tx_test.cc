@@ -80,7 +80,7 @@ TEST(Describe, DescribesEveryState) {
 
 TEST(Describe, DistinguishesRollingBackFromRolledBack) {
   EXPECT_THAT(words_of({.state = "rolling_back"}), HasSubstr("not all branches have confirmed"));
-  EXPECT_THAT(words_of({.state = "rolled_back"}), HasSubstr("It is rolled back: it can never commit."));
+  EXPECT_THAT(words_of({.state = "rolled_back"}), HasSubstr("State: rolled_back (final)"));
 }
 
 TEST(Describe, ExplainsTheReason) {
