@@ -55,7 +55,10 @@ Exit validate(const Context& context, const SagaFlags& flags) {
   std::vector<std::string> mistakes;
   if (!object) {
     constexpr std::string_view subject = "the body";  // the parser's errors refer to a request body
-    mistakes.push_back("the file" + object.error().substr(subject.size()));
+    std::string message = object.error();
+    if (const std::size_t position = message.find(subject); position != std::string::npos)
+      message.replace(position, subject.size(), "the file");
+    mistakes.push_back(message);
   } else if (const auto list = sagas::read_list(**object)) {
     JsonObject result = json_object();
     result.set("valid", true);
