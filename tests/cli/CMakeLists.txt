@@ -10,6 +10,7 @@ vow_test(cli
     client/api_client_test.cc
     command_line_test.cc
     docs_test.cc
+    documented_defaults_test.cc
     format/tx_test.cc
     scripted_node.cc
     config/config_file_test.cc
