@@ -286,8 +286,8 @@ void Story::the_books_are_read() {
   }
   const Said said = run(words);
   const auto audit = http::Answer{.status = said.exit, .body = said.text}.json();
-  const auto looked_at = audit.getObject("looked_at");
-  const auto faults = audit.getArray("faults");
+  const auto looked_at = audit.getObject("checked");
+  const auto faults = audit.getArray("violations");
   outcome_.audit_holds = said.exit == 0;
   outcome_.leftovers =
       (looked_at ? looked_at->optValue<std::uint64_t>("prepared", 0) : 0) + (faults ? faults->size() : 0);
