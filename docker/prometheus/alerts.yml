@@ -11,7 +11,7 @@ groups:
         annotations:
           summary: The cluster has no leader; transactions cannot begin or commit
           description: A majority of nodes must be up and connected. Prepared branches stay prepared until then.
-          runbook: docs/operations.md#vowhasnoleader
+          runbook: docs/operations.md#vownoleader
 
       - alert: VowDecidesNothing
         expr: sum(vow_transactions{state="deciding"}) > 0 and sum(rate(vow_transactions_total{outcome="committed"}[1m])) == 0
@@ -19,7 +19,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} transactions are waiting for a decision, and none is being committed"
-          runbook: docs/operations.md#vowdecidesnothing
+          runbook: docs/operations.md#vowdecisionsstalled
 
       - alert: VowNodeIsDown
         expr: up{job="vow"} == 0
@@ -28,7 +28,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is down"
           description: The cluster stays available while a majority is up. Another failure may cost it the quorum.
-          runbook: docs/operations.md#vownodeisdown
+          runbook: docs/operations.md#vownodedown
 
       - alert: VowNodeIsNotReady
         expr: vow_check_ok == 0
@@ -37,7 +37,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is failing the readiness check '{{ $labels.check }}'"
           description: See GET /readyz?verbose on that node.
-          runbook: docs/operations.md#vownodeisnotready
+          runbook: docs/operations.md#vownodenotready
 
       - alert: VowNodeIsStuck
         expr: vow_loop_answers == 0
@@ -45,7 +45,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is running, but its event loop is unresponsive"
-          runbook: docs/operations.md#vownodeisstuck
+          runbook: docs/operations.md#vownodeunresponsive
 
       - alert: VowNodeLagsBehind
         expr: scalar(max(vow_committed_index offset 30s)) - vow_applied_index > 10000
@@ -53,7 +53,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind"
-          runbook: docs/operations.md#vownodelagsbehind
+          runbook: docs/operations.md#vownodelagging
 
       - alert: VowLeadersChangeOften
         expr: sum(increase(vow_leaderships_total[15m])) > 3.5
@@ -61,7 +61,7 @@ groups:
         annotations:
           summary: The leader changed {{ $value | printf "%.0f" }} times in 15 minutes
           description: Each change rolls back the open transactions and pauses commits for about a second.
-          runbook: docs/operations.md#vowleaderschangeoften
+          runbook: docs/operations.md#vowfrequentleaderchanges
 
       - alert: VowResourceIsNotServed
         expr: max by (resource) (vow_resource_backlog) > 0 and max by (resource) (vow_resource_instances) == 0
@@ -70,7 +70,7 @@ groups:
         annotations:
           summary: "No process serves {{ $labels.resource }}; {{ $value }} commands are pending"
           description: Its rows stay locked until a process serves it.
-          runbook: docs/operations.md#vowresourceisnotserved
+          runbook: docs/operations.md#vowresourceunserved
 
       - alert: VowBranchesDoNotEnd
         expr: max by (resource) (vow_resource_oldest_seconds) > 60
@@ -78,7 +78,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A branch on {{ $labels.resource }} has been unfinished for {{ $value | printf \"%.0f\" }} s"
-          runbook: docs/operations.md#vowbranchesdonotend
+          runbook: docs/operations.md#vowbranchesstuck
 
       - alert: VowResourceFails
         expr: max by (resource) (vow_resource_failing) > 0
@@ -86,7 +86,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} commands for {{ $labels.resource }} failed and are being retried"
-          runbook: docs/operations.md#vowresourcefails
+          runbook: docs/operations.md#vowresourcefailing
 
       - alert: VowSagaIsNotUndone
         expr: max(vow_saga_steps_failing{phase="compensate"}) > 0
@@ -95,7 +95,7 @@ groups:
         annotations:
           summary: "{{ $value }} saga compensations failed and are being retried"
           description: The effects of these steps remain until compensation succeeds.
-          runbook: docs/operations.md#vowsagaisnotundone
+          runbook: docs/operations.md#vowcompensationfailing
 
       - alert: VowIsOverloaded
         expr: rate(vow_overloaded_total[5m]) > 0
@@ -103,7 +103,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Requests are being rejected: {{ $labels.limit }} was reached"
-          runbook: docs/operations.md#vowisoverloaded
+          runbook: docs/operations.md#vowoverloaded
 
       - alert: VowDecidesSlowly
         expr: histogram_quantile(0.9, sum by (le) (rate(vow_decision_duration_seconds_bucket[5m]))) > 0.25
@@ -111,7 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The p90 decision latency is {{ $value | printf \"%.2f\" }} s"
-          runbook: docs/operations.md#vowdecidesslowly
+          runbook: docs/operations.md#vowhighdecisionlatency
 
       - alert: VowTransactionsStayOpen
         expr: sum(vow_transactions{state=~"open|preparing|deciding"}) > 100000
@@ -119,7 +119,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} transactions are open; new ones are rejected at transactions.open_max (200,000)"
-          runbook: docs/operations.md#vowtransactionsstayopen
+          runbook: docs/operations.md#vowtoomanyopentransactions
 
       - alert: VowHttpIsCrowded
         expr: sum by (instance, why) (increase(vow_http_connections_dropped_total[5m])) > 0
@@ -127,4 +127,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is dropping HTTP connections: {{ $labels.why }}"
-          runbook: docs/operations.md#vowhttpiscrowded
+          runbook: docs/operations.md#vowhttpconnectionsdropped

@@ -46,7 +46,7 @@ tests:
             exp_annotations:
               summary: The cluster has no leader; transactions cannot begin or commit
               description: A majority of nodes must be up and connected. Prepared branches stay prepared until then.
-              runbook: docs/operations.md#vowhasnoleader
+              runbook: docs/operations.md#vownoleader
 
   - name: the leader's disk hangs
     interval: 15s
