@@ -122,9 +122,9 @@ groups:
           runbook: docs/operations.md#vowtoomanyopentransactions
 
       - alert: VowHttpIsCrowded
-        expr: sum by (instance, why) (increase(vow_http_connections_dropped_total[5m])) > 0
+        expr: sum by (instance, reason) (increase(vow_http_connections_dropped_total[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is dropping HTTP connections: {{ $labels.why }}"
+          summary: "{{ $labels.instance }} is dropping HTTP connections: {{ $labels.reason }}"
           runbook: docs/operations.md#vowhttpconnectionsdropped

@@ -26,7 +26,7 @@ tests:
       - {series: 'vow_transactions{state="open"}', values: "900x40"}
       - {series: 'vow_transactions{state="deciding"}', values: "40x40"}
       - {series: 'vow_transactions_total{outcome="committed"}', values: "0+100x40"}
-      - {series: 'vow_http_connections_dropped_total{instance="a",why="slow"}', values: "0x40"}
+      - {series: 'vow_http_connections_dropped_total{instance="a",reason="slow"}', values: "0x40"}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 10m
@@ -168,7 +168,7 @@ tests:
       - {series: 'vow_decision_duration_seconds_bucket{le="0.5"}', values: "0+9x60"}
       - {series: 'vow_decision_duration_seconds_bucket{le="+Inf"}', values: "0+10x60"}
       - {series: 'vow_transactions{state="open"}', values: "150000x60"}
-      - {series: 'vow_http_connections_dropped_total{instance="a",why="slow"}', values: "0+1x60"}
+      - {series: 'vow_http_connections_dropped_total{instance="a",reason="slow"}', values: "0+1x60"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
