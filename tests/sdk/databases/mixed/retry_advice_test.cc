@@ -44,7 +44,7 @@ class RetryAdvice : public World {
     std::string errors;
     EXPECT_TRUE(eventually([&] {
       cell_.on_loop([&](services::Coordinator& coordinator) {
-        const auto info = coordinator.show(*txn::parse_xid(xid)).value();
+        const auto info = coordinator.status().show(*txn::parse_xid(xid)).value();
         for (const auto& branch : info.branches) errors += branch.last_error;
       });
       return !errors.empty();
@@ -136,7 +136,7 @@ TEST_F(RetryAdvice, IsAbsentFromSagaSteps) {
   std::string status;
   EXPECT_TRUE(eventually([&] {
     cell_.on_loop([&](services::Coordinator& coordinator) {
-      status = coordinator.show(sagas::SagaId{*txn::parse_xid(xid), 0}).value().waiting_for;
+      status = coordinator.status().show(sagas::SagaId{*txn::parse_xid(xid), 0}).value().waiting_for;
     });
     return status.find("a deadlock") != std::string::npos;
   }));
