@@ -1,16 +1,16 @@
-# The words alone, for those who need nothing else.
+# Request and response types, for targets that do not need the services.
 vow_library(service_types
   SOURCES types/requests.cc
   DEPENDS machine node
   LINKS vow_thrift_client)
 
-# How instructions reach participants: pure, and used by the simulator too.
+# Delivery of commands to participants. Pure, and also used by the simulator.
 vow_library(delivery
   SOURCES delivery/load_balancer.cc delivery/delivery.cc delivery/delivery_sessions.cc delivery/delivery_state.cc delivery/pending_commands.cc
   DEPENDS txn
   LINKS vow_thrift_client)
 
-# A node's coordinator: what leads, follows, answers and shows.
+# The coordinator of a node and its services.
 vow_library(service
   SOURCES
     coordinator_loop.cc node_coordinator.cc

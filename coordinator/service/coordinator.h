@@ -17,7 +17,7 @@ class Coordinator {
   // A service may end with the current role, so callers must not keep these references beyond their task.
   [[nodiscard]] virtual TxnApi& transactions() = 0;
   [[nodiscard]] virtual StatusApi& status() = 0;
-  // These four require is_leading(). For API calls, the annotation `leader_only` in thrift/client.thrift ensures it.
+  // These four require is_leader(). For API calls, the annotation `leader_only` in thrift/client.thrift ensures it.
   [[nodiscard]] virtual SessionApi& sessions() = 0;
   [[nodiscard]] virtual SagaApi& sagas() = 0;
   [[nodiscard]] virtual LockApi& locks() = 0;
@@ -33,15 +33,15 @@ class Coordinator {
   [[nodiscard]] virtual const node::Node& node() const = 0;
 };
 
-// How threads other than the loop's reach the coordinator.
+// Interface through which other threads reach the coordinator.
 class Loop {
  public:
   virtual ~Loop() = default;
-  // Runs `task` on the loop soon, in the order of the calls. False if too many tasks wait already, or the
-  // loop has ended. Then the task never runs.
+  // Schedules `task` on the loop, in FIFO order. Returns false, and never runs the task, if the queue is full
+  // or the loop has stopped.
   [[nodiscard]] virtual bool post(std::function<void(Coordinator&)> task) = 0;
-  // `hook` runs on the loop at the end of each of its turns. That is the moment to send the collected
-  // responses. To be called before the loop starts.
+  // Registers a hook that runs at the end of each loop iteration, e.g. to flush responses. Must be called
+  // before the loop starts.
   virtual void at_turn_end(std::function<void()> hook) = 0;
 };
 

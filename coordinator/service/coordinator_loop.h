@@ -1,5 +1,5 @@
-// The thread on which a node and its coordinator run. It is the runner of coordinator/node, with the
-// coordinator's work in each turn.
+// The thread that runs a node and its coordinator: a node::Runner with the coordinator's work in each
+// iteration.
 #pragma once
 
 #include <functional>
@@ -11,7 +11,7 @@
 
 namespace vow::services {
 
-// Now, by the machine's clocks. The monotonic one goes on while the machine sleeps.
+// Reads the system clocks. The monotonic clock includes time spent in suspend.
 [[nodiscard]] txn::Moment moment_now();
 
 class CoordinatorLoop final : public Loop {
@@ -21,17 +21,17 @@ class CoordinatorLoop final : public Loop {
 
   // Starts the thread. Before that, the runner only collects disk reports and posted tasks.
   void start(std::unique_ptr<node::Node> node);
-  // Ends the thread and destroys the node.
+  // Stops the thread and destroys the node.
   void stop() { runner_.stop(); }
 
   [[nodiscard]] bool post(std::function<void(Coordinator&)> task) override;
   void at_turn_end(std::function<void()> hook) override { hooks_.push_back(std::move(hook)); }
-  // Passes on what the disk reports.
+  // Forwards a disk event to the node.
   void report(node::DiskEvent event) { runner_.report(std::move(event)); }
-  // Passes on a peer's messages. False if too much waits already: then they are lost, as on the network.
+  // Forwards peer messages to the node. Returns false and drops the messages if the queue is full.
   [[nodiscard]] bool deliver(std::vector<node::PeerMessage> messages);
 
-  // Why the node stopped by itself; none if it did not.
+  // Returns the fatal error that stopped the node, if any.
   [[nodiscard]] std::optional<storage::Error> stopped() const { return runner_.stopped(); }
 
  private:

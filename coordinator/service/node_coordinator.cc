@@ -15,7 +15,8 @@ NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& rep
     if (change.effect == machine::Effect::done) status_.monitor().applied(change.command);
     const std::uint64_t time_ms = machine().decisions().time_ms();
     History& history = *local_.history;
-    // A decision that does not count must not be shown. A forced rollback changes no decision, and happened.
+    // Skip records that had no effect. The exception is a forced rollback, which takes effect without
+    // changing a decision.
     if (change.effect == machine::Effect::done || std::holds_alternative<txn::Force>(change.command))
       history.applied(change.at.index, time_ms, change.command, change.bytes);
     if (!machine().ended()) return;
@@ -56,7 +57,7 @@ void NodeCoordinator::follow_leadership() {
   const raft::Leadership now = local_.node->raft().leadership();
   const bool leads = now.role == raft::Role::leader && !local_.node->stopped();
   if (leading_ && !(leads && now.term == leading_->term())) {
-    // Callers may ask again as soon as they are told. As `leading_` is null by then, they learn who leads.
+    // Callbacks may retry immediately. `leader_` is null by then, so the retries are redirected.
     const auto lost = std::exchange(leading_, nullptr);
     lost->end();
   }
@@ -74,14 +75,14 @@ void NodeCoordinator::follow_leadership() {
   if (options_.own_addresses != MemberAddresses()) described(self, options_.own_addresses);
 }
 
-// A term's clock begins no lower than the last stamp in the log. If that stamp is far in the future, it comes
-// from a wrong clock, and the log's time is set back first. A node that is not sure of the time continues
-// from the stamp.
+// A term's clock starts no earlier than the last timestamp in the log. A timestamp far in the future comes
+// from a wrong clock, so the log's time is reset first. A node whose own time is unreliable continues from
+// the timestamp.
 bool NodeCoordinator::has_true_time(Term term) {
   constexpr std::uint64_t ahead_ms_max = 3'600'000;
   const std::uint64_t last_ms = machine().decisions().time_ms();
   if (!local_.node->knows_time()) return false;
-  local_.now.wall_ms = local_.node->wall_ms();  // others may have told theirs since this turn began
+  local_.now.wall_ms = local_.node->wall_ms();  // peers may have reported their clocks during this iteration
   if (local_.now.wall_ms > txn::Xid::clock_ms_max) return false;
   if (last_ms <= local_.now.wall_ms + ahead_ms_max) return true;
   const bool may_set = local_.node->is_sure_of_time() || last_ms > txn::Xid::clock_ms_max;
@@ -92,8 +93,8 @@ bool NodeCoordinator::has_true_time(Term term) {
   return false;
 }
 
-// This node may be Raft's leader but unable to begin: its clock cannot be right, or the members do not report
-// theirs. Another node may be able to.
+// Transfers leadership if this node is the Raft leader but cannot start its term, because its clock is
+// invalid or the members have not reported theirs.
 void NodeCoordinator::give_way() {
   constexpr std::uint64_t patience_ms = 5'000;
   if (local_.node->raft().leadership().role != raft::Role::leader) {
@@ -107,9 +108,9 @@ void NodeCoordinator::described(NodeId node, const MemberAddresses& addresses) {
   if (leading_) leading_->admin().set_addresses(node, addresses);
 }
 
-// Deadlines are judged by a clock that cannot jump. If it has drifted too far from the true time, this node
-// should not go on leading. The same holds if the machine's own clock is wrong: the node then has the true
-// time only as long as it hears the other members.
+// Deadlines use the term clock, which never jumps, so the leader must step down if that clock drifts too far
+// from real time. It also steps down if the system clock is skewed, because the node then knows the real time
+// only while it can reach other members.
 void NodeCoordinator::keep_time() {
   if (leading_->clock_is_off() || local_.node->clock_astray_ms(local_.node->self())) hand_over();
 }
@@ -124,7 +125,7 @@ bool NodeCoordinator::hand_over() {
     if (may_lead && (best == nullptr || follower.match > best->match)) best = &follower;
   }
   if (best == nullptr) return false;
-  // A transfer that does not succeed ends by itself.
+  // A failed transfer times out, so it is retried periodically.
   if (handed_over_at_ms_ == 0 || local_.now.monotonic_ms >= handed_over_at_ms_ + between_ms) {
     handed_over_at_ms_ = local_.now.monotonic_ms;
     (void)local_.node->transfer_leadership(best->node);
@@ -135,7 +136,7 @@ bool NodeCoordinator::hand_over() {
 bool NodeCoordinator::drain() {
   local_.draining = true;
   if (!leading_) return false;
-  // Calls that wait for branches do not count: they are told the decision when the leadership ends.
+  // Calls that wait for branches do not delay shutdown: they receive the decision when leadership ends.
   return hand_over() || leading_->transactions().open().count(txn::State::deciding) > 0;
 }
 

@@ -1,12 +1,12 @@
-// The coordinator of a node: the replicated state, and a Leader while the node leads.
+// The coordinator of a node: the replicated state, plus a Leader while the node is the leader.
 //
-//            leads, and an entry of its own term is applied
-//   follower ────────────────────────────────────────────────▶ leading
+//            elected, and an entry of its own term is applied
+//   follower ────────────────────────────────────────────────▶ leader
 //            ◀────────────────────────────────────────────────
-//            another term, or it leads no longer
+//            the term changes, or the node steps down
 //
-// Its owner is the loop or the simulator. It calls wake() before it passes events to the node, tick() when
-// time has passed, and turn() when it has passed on all events.
+// The owner (the loop or the simulator) calls wake() before passing events to the node, tick() periodically,
+// and turn() after passing all events.
 #pragma once
 
 #include <functional>
@@ -29,25 +29,25 @@ struct CoordinatorOptions {
 class NodeCoordinator final : public Coordinator {
  public:
   NodeCoordinator(const CoordinatorOptions& options, Replica& replica, Random random);
-  // Sets the node that carries the replica. To be called before anything else.
+  // Sets the node that hosts the replica. Must be called first.
   void attach(node::Node& node) { local_.node = &node; }
 
-  // To be called before the loop starts.
+  // These setters must be called before the loop starts.
   void set_own_addresses(const MemberAddresses& own) { options_.own_addresses = own; }
   void set_step_caller(StepCaller& caller) { options_.leader.step_caller = &caller; }
   void set_history(History& history) { local_.history = &history; }
-  // `warn` is called on the loop with sentences for the log that people should read.
+  // Sets the callback for warnings to log. It runs on the loop.
   void on_warning(std::function<void(const std::string&)> warn) { warn_ = std::move(warn); }
 
   void wake(txn::Moment now);
   void tick();
-  // Lets the node take turns until there is nothing to do but wait. True if it should be called again soon,
-  // even if nothing happens.
+  // Runs the node until it is idle. Returns true if work remains, in which case the caller should call again
+  // without waiting for an event.
   bool turn();
-  // A peer says where it can be reached.
+  // Handles a peer's announcement of its addresses.
   void described(NodeId node, const MemberAddresses& addresses);
-  // The node is about to shut down: it begins nothing new, and another node should lead. True while something
-  // is left to do: the node still leads although another could, or somebody waits for an answer.
+  // Prepares for shutdown: rejects new work and transfers leadership. Returns true while a transfer is
+  // pending or a decision is being replicated.
   bool drain();
 
   TxnApi& transactions() override {
@@ -73,11 +73,11 @@ class NodeCoordinator final : public Coordinator {
  private:
   [[nodiscard]] Leader& require_leader();
   void follow_leadership();
-  // True once the clock of a new term can begin.
+  // Returns true once the clock of a new term can start.
   [[nodiscard]] bool has_true_time(Term term);
   void give_way();
   void keep_time();
-  // Hands over to the voter that has replicated the most. False if there is none.
+  // Transfers leadership to the most up-to-date voter. Returns false if there is no candidate.
   bool hand_over();
 
   CoordinatorOptions options_;
@@ -87,8 +87,8 @@ class NodeCoordinator final : public Coordinator {
   FollowerTxnService follower_transactions_{local_};
   StatusService status_{local_, leading_};
   std::uint64_t handed_over_at_ms_ = 0;
-  std::uint64_t followed_at_ms_ = 0;  // when this node was last seen not to lead
-  Term time_set_in_;                  // the term in which this node, as leader, sets back the log's time
+  std::uint64_t followed_at_ms_ = 0;  // last time this node was seen not to be the leader
+  Term time_set_in_;                  // term of the pending ResetTime proposal, if any
   LimitWatch limit_watch_;
   std::function<void(const std::string&)> warn_ = [](const std::string&) {};
 };

@@ -91,9 +91,9 @@ TEST_F(NodeWithoutFiles, KeepsCommittingAndLogsExhaustionAndRecovery) {
   }
   EXPECT_TRUE(eventually([&] {
     EXPECT_EQ(commit_one(), txn::Verdict::committed);
-    return lines_with("the disk works again") > 0;
+    return lines_with("the disk has recovered") > 0;
   }));
-  EXPECT_EQ(lines_with("the disk works again"), 1) << "once";
+  EXPECT_EQ(lines_with("the disk has recovered"), 1) << "once";
   EXPECT_EQ(node_->stopped(), "");
 }
 

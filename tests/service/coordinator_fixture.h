@@ -1,4 +1,4 @@
-// A cell of one node that leads, and the calls that tests of its coordinator make.
+// Fixture with a single-node cluster whose node is the leader.
 #pragma once
 
 #include <optional>
@@ -41,7 +41,7 @@ class NodeCoordinatorTest : public ::testing::Test {
                txn::Ballot ballot = txn::Ballot::prepared) {
     return coordinator().transactions().vote({xid, preparation(branch), branch, ballot, session, 0}).verdict;
   }
-  // Two branches, both prepared.
+  // Begins a transaction with two prepared branches.
   txn::Xid begin_with_votes(txn::SessionNumber session = {}) {
     const txn::Xid xid = begin();
     EXPECT_EQ(vote(xid, "a", session), Verdict::taken);

@@ -1,10 +1,10 @@
-// What a coordinator answers to those who commit and roll back, and when.
+// Tests the responses to commit and rollback, and their timing.
 #include "tests/service/coordinator_fixture.h"
 
 namespace vow::services {
 namespace {
 
-TEST_F(NodeCoordinatorTest, ACommitIsAnsweredOnceItsDecisionIsDurable) {
+TEST_F(NodeCoordinatorTest, CommitRespondsOnceDecisionIsDurable) {
   const txn::Xid xid = begin_with_votes();
   node.set_disk_works(false);
   commit(xid);
@@ -17,7 +17,7 @@ TEST_F(NodeCoordinatorTest, ACommitIsAnsweredOnceItsDecisionIsDurable) {
   EXPECT_EQ(outcome(xid), Verdict::committed);
 }
 
-TEST_F(NodeCoordinatorTest, ACommitThatWaitsIsAnsweredOnceAllBranchesHaveConfirmed) {
+TEST_F(NodeCoordinatorTest, WaitingCommitRespondsAfterAllBranchesConfirm) {
   const auto session = open_session({{"a", 1}, {"b", 1}});
   const txn::Xid xid = begin_with_votes(session);
   commit(xid, 10'000);
@@ -34,7 +34,7 @@ TEST_F(NodeCoordinatorTest, ACommitThatWaitsIsAnsweredOnceAllBranchesHaveConfirm
   EXPECT_EQ(answers[0], (txn::Answer{Verdict::committed, txn::Reason::none, 0}));
 }
 
-TEST_F(NodeCoordinatorTest, PatienceWithBranchesIsBounded) {
+TEST_F(NodeCoordinatorTest, WaitingCommitTimesOut) {
   const txn::Xid xid = begin_with_votes();
   commit(xid, 1'000);
   node.pass(900);
@@ -44,7 +44,7 @@ TEST_F(NodeCoordinatorTest, PatienceWithBranchesIsBounded) {
   EXPECT_EQ(answers[0], (txn::Answer{Verdict::committed, txn::Reason::none, 2}));
 }
 
-TEST_F(NodeCoordinatorTest, ARollbackThatWaitsIsAnsweredOnceAllBranchesHaveUndone) {
+TEST_F(NodeCoordinatorTest, WaitingRollbackRespondsAfterAllBranchesConfirm) {
   const auto session = open_session({{"a", 1}, {"b", 1}});
   roll_back(begin_with_votes(session), 10'000);
   const Polled polled = poll(session);
@@ -58,7 +58,7 @@ TEST_F(NodeCoordinatorTest, ARollbackThatWaitsIsAnsweredOnceAllBranchesHaveUndon
   EXPECT_EQ(answers[0], (txn::Answer{Verdict::rolled_back, txn::Reason::asked, 0}));
 }
 
-TEST_F(NodeCoordinatorTest, ARollbackWaitsForItsBranchesNoLongerThanItWasTo) {
+TEST_F(NodeCoordinatorTest, WaitingRollbackTimesOut) {
   roll_back(begin_with_votes(), 1'000);
   node.pass(900);
   EXPECT_TRUE(answers.empty());
@@ -67,7 +67,7 @@ TEST_F(NodeCoordinatorTest, ARollbackWaitsForItsBranchesNoLongerThanItWasTo) {
   EXPECT_EQ(answers[0], (txn::Answer{Verdict::rolled_back, txn::Reason::asked, 2}));
 }
 
-TEST_F(NodeCoordinatorTest, ARollbackOfAResourceThatNobodyServesIsNotKeptForEver) {
+TEST_F(NodeCoordinatorTest, UnservedRollbackExpires) {
   const txn::Xid unserved = begin_with_votes();
   roll_back(unserved);
   const auto voter = open_session();
@@ -76,7 +76,7 @@ TEST_F(NodeCoordinatorTest, ARollbackOfAResourceThatNobodyServesIsNotKeptForEver
   const auto state = [&](const txn::Xid& xid) { return coordinator().status().show(xid)->state; };
   for (int s = 0; s < 100; s += 5) {
     EXPECT_EQ(state(unserved), s < 90 ? "rolling_back" : "rolled_back") << s;
-    EXPECT_EQ(state(of_voter), "rolling_back") << "it polls, and may yet do it";
+    EXPECT_EQ(state(of_voter), "rolling_back") << "the voter is still polling";
     (void)poll(voter);
     node.pass(5'000);
   }
@@ -84,7 +84,7 @@ TEST_F(NodeCoordinatorTest, ARollbackOfAResourceThatNobodyServesIsNotKeptForEver
   EXPECT_EQ(coordinator().status().show(unserved)->branches.at(0).standing, "prepared");
 }
 
-TEST_F(NodeCoordinatorTest, AForcedBranchIsOnRecordAndHoldsNothingUp) {
+TEST_F(NodeCoordinatorTest, ForcedBranchIsReplicatedAndUnblocksCommit) {
   const txn::Xid xid = begin_with_votes();
   commit(xid);
   node.turn();
@@ -104,7 +104,7 @@ TEST_F(NodeCoordinatorTest, AForcedBranchIsOnRecordAndHoldsNothingUp) {
   EXPECT_EQ(outcome(xid), Verdict::committed);
 }
 
-TEST_F(NodeCoordinatorTest, AForcedBranchOfARollbackHoldsNothingUpEither) {
+TEST_F(NodeCoordinatorTest, ForcedBranchUnblocksRollback) {
   const txn::Xid xid = begin_with_votes();
   roll_back(xid, 10'000);
   const auto force = [&](const char* branch) {
@@ -114,14 +114,14 @@ TEST_F(NodeCoordinatorTest, AForcedBranchOfARollbackHoldsNothingUpEither) {
   };
   force("a");
   EXPECT_TRUE(answers.empty());
-  EXPECT_EQ(coordinator().leading()->delivery().undelivered(), 1u) << "nobody is told to undo it any more";
+  EXPECT_EQ(coordinator().leading()->delivery().undelivered(), 1u) << "the forced branch has no pending command";
   force("b");
   ASSERT_EQ(answers.size(), 1u);
   EXPECT_EQ(answers[0], (txn::Answer{Verdict::rolled_back, txn::Reason::asked, 0}));
 }
 
-// Calls of one transaction that run side by side do not know of each other's work, but their votes are here.
-TEST_F(NodeCoordinatorTest, DeadlocksAreFoundThroughBranchesThatHaveVoted) {
+// Parallel calls of one transaction do not know each other's resources, but the coordinator has their votes.
+TEST_F(NodeCoordinatorTest, DeadlockDetectionIncludesVotedBranches) {
   const txn::SessionNumber session = open_session();
   const auto waiting = [&](const txn::Xid& xid, const char* in) {
     wire::Wait one;

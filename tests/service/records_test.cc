@@ -1,11 +1,11 @@
-// What a leader records about finished decisions, and when they are dropped.
+// Tests the Finish records and the compaction of decisions.
 #include "coordinator/common/base/limits.h"
 #include "tests/service/coordinator_fixture.h"
 
 namespace vow::services {
 namespace {
 
-TEST_F(NodeCoordinatorTest, AFinishedDecisionIsDroppedAfterItsGraceAndStaysCommitted) {
+TEST_F(NodeCoordinatorTest, CompactedDecisionStaysCommitted) {
   const auto session = open_session({{"a", 1}, {"b", 1}});
   const txn::Xid xid = begin_with_votes(session);
   commit(xid);
@@ -16,7 +16,7 @@ TEST_F(NodeCoordinatorTest, AFinishedDecisionIsDroppedAfterItsGraceAndStaysCommi
   node.pass(32'000);
   EXPECT_EQ(coordinator().machine().decisions().size(), 0u);
   EXPECT_EQ(outcome(xid), Verdict::committed);
-  // This node remembers with which preparations; another one would not.
+  // The preparations are only in this node's cache.
   EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a"), txn::Asker::involved).verdict,
             Verdict::committed);
   EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a", 9), txn::Asker::involved).verdict,
@@ -28,7 +28,7 @@ TEST_F(NodeCoordinatorTest, AFinishedDecisionIsDroppedAfterItsGraceAndStaysCommi
             Verdict::forgotten);
 }
 
-TEST_F(NodeCoordinatorTest, ManyFinishedDecisionsShareARecord) {
+TEST_F(NodeCoordinatorTest, BatchesFinishRecords) {
   const auto session = open_session({{"a", 1}, {"b", 1}});
   const Index before = node.node().applied().index;
   constexpr std::uint64_t count = 50;
@@ -42,7 +42,7 @@ TEST_F(NodeCoordinatorTest, ManyFinishedDecisionsShareARecord) {
   EXPECT_LE(node.node().applied().index - before, count + 1);
 }
 
-TEST_F(NodeCoordinatorTest, RecordsDoNotPileUpWhileTheDiskHangs) {
+TEST_F(NodeCoordinatorTest, RecordsDoNotAccumulateWhileDiskIsStalled) {
   const auto session = open_session({{"a", 1}, {"b", 1}});
   commit(begin_with_votes(session));
   node.turn();
@@ -51,24 +51,24 @@ TEST_F(NodeCoordinatorTest, RecordsDoNotPileUpWhileTheDiskHangs) {
   node.set_disk_works(false);
   node.pass(60'000);
   const raft::Status status = node.node().raft().status();
-  EXPECT_LE(status.last.index - status.commit, 4u) << "the decision is due to be dropped, which is said once";
+  EXPECT_LE(status.last.index - status.commit, 4u) << "compaction is proposed only once";
   node.set_disk_works(true);
   node.pass(1'000);
   EXPECT_EQ(coordinator().machine().decisions().size(), 0u);
 }
 
-// All that a participant confirms in one turn of the loop is finished in that turn.
-class AFloodOfConfirmations : public NodeCoordinatorTest {
+// A participant confirms many transactions in a single loop iteration.
+class BulkConfirmationTest : public NodeCoordinatorTest {
  protected:
   static constexpr std::size_t count = 33'000;
-  AFloodOfConfirmations() : NodeCoordinatorTest(without_limits()) {}
+  BulkConfirmationTest() : NodeCoordinatorTest(without_limits()) {}
   static CoordinatorOptions without_limits() {
     CoordinatorOptions options;
     options.leader.delivery.in_flight_max = count;
     options.leader.delivery.assigned_max = count;
     return options;
   }
-  // Transactions of one branch each, committed there.
+  // Commits and confirms `count` single-branch transactions.
   void finish_all(std::uint32_t timeout_s) {
     const auto session = open_session({{"a", 1}});
     for (std::size_t i = 0; i < count; ++i) {
@@ -87,26 +87,26 @@ class AFloodOfConfirmations : public NodeCoordinatorTest {
   }
 };
 
-TEST_F(AFloodOfConfirmations, IsRecordedThoughItIsMoreThanAnEntryHolds) {
+TEST_F(BulkConfirmationTest, SplitsBatchLargerThanLogEntry) {
   static_assert(count * 32 > limits::entry_bytes_max);
   finish_all(30);
   node.pass(100);
   EXPECT_EQ(coordinator().machine().decisions().unfinished(), 0u);
 }
 
-TEST_F(AFloodOfConfirmations, IsForgottenFasterThanSoManyCanBeDecided) {
-  // docs/performance.md: transactions in a second, on one node.
+TEST_F(BulkConfirmationTest, CompactionOutpacesPeakCommitRate) {
+  // Peak transactions per second on one node, from docs/performance.md.
   constexpr std::size_t decided_in_a_tick = 154'000 / 20;
   finish_all(1);
   const auto on_record = [&] { return coordinator().machine().decisions().size(); };
   for (int ticks = 0; ticks < 100 && on_record() == count; ++ticks) node.pass(50);
   EXPECT_LT(on_record(), count - decided_in_a_tick);
-  EXPECT_GT(on_record(), 0u) << "dropping all at once would hold up the loop";
+  EXPECT_GT(on_record(), 0u) << "dropping all decisions together would block the loop";
   node.pass(150);
   EXPECT_EQ(on_record(), 0u);
 }
 
-TEST_F(NodeCoordinatorTest, AbortsAndReadersCostNoRecord) {
+TEST_F(NodeCoordinatorTest, RollbacksAndReadOnlyCommitsWriteNoRecord) {
   const Index before = node.node().applied().index;
   const txn::Xid refused = begin();
   EXPECT_EQ(vote(refused, "a"), Verdict::taken);

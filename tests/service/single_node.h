@@ -1,5 +1,4 @@
-// A cell of one node in virtual time, whose disk is memory and done at once: enough to see what a coordinator
-// does, step by step.
+// A single-node cluster in virtual time, with a synchronous in-memory disk.
 #pragma once
 
 #include <memory>
@@ -30,14 +29,14 @@ class LoneNode final : private node::Transport, private node::Disk {
     start();
   }
 
-  // The process ends and another begins with what is on the disk.
+  // Simulates a process restart, which keeps only the disk.
   void restart() {
     coordinator_.reset();
     node_.reset();
     events_.clear();
     start();
   }
-  // Time passes, in small steps.
+  // Advances virtual time in small steps.
   void pass(std::uint64_t ms) {
     for (; ms > 0; ms -= std::min<std::uint64_t>(ms, step_ms)) {
       now_.monotonic_ms += step_ms;
@@ -51,7 +50,7 @@ class LoneNode final : private node::Transport, private node::Disk {
     for (int i = 0; i < 1'000 && !coordinator_->is_leading(); ++i) pass(step_ms);
     ASSERT_TRUE(coordinator_->is_leading());
   }
-  // Everything that was asked of it is carried out.
+  // Runs the node until it is idle.
   void turn() {
     do {
       std::vector<node::DiskEvent> events = std::exchange(events_, {});
@@ -62,14 +61,14 @@ class LoneNode final : private node::Transport, private node::Disk {
     coordinator_->check_invariants();
     node_->check_invariants();
   }
-  // While it does not, nothing becomes durable.
+  // Stalls or resumes the disk. Nothing becomes durable during a stall.
   void set_disk_works(bool works) {
     disk_works_ = works;
     if (!works) return;
     for (node::LogJob& job : std::exchange(held_, {})) submit(std::move(job));
     turn();
   }
-  // A member that is never there: what it is sent is lost.
+  // Declares an unreachable member. Messages to it are dropped.
   void set_absent(NodeId node) { absent_ = node; }
   void jump_wall_clock(std::int64_t ms) {
     now_.wall_ms = static_cast<std::uint64_t>(static_cast<std::int64_t>(now_.wall_ms) + ms);
@@ -97,7 +96,7 @@ class LoneNode final : private node::Transport, private node::Disk {
     coordinator_->wake(now_);
   }
   void send(node::PeerMessage message) override {
-    EXPECT_TRUE(receiver(message) == absent_) << "there is nobody to send to";
+    EXPECT_TRUE(receiver(message) == absent_) << "unexpected peer message";
   }
   void submit(node::LogJob job) override {
     if (!disk_works_) return held_.push_back(std::move(job));

@@ -1,4 +1,4 @@
-// What becomes of a cell after a machine's clock was years off.
+// Tests recovery from a wall clock that was wrong by years.
 #include <gtest/gtest.h>
 
 #include "tests/service/single_node.h"
@@ -10,7 +10,7 @@ constexpr std::int64_t year_ms = std::int64_t{365} * 24 * 3'600 * 1'000;
 
 class Time : public ::testing::Test {
  protected:
-  // Commits a transaction, which stamps the log, and returns when it began.
+  // Commits a transaction, which timestamps the log, and returns its start time.
   std::uint64_t commit_one() {
     const auto begun = node.coordinator().transactions().begin(30);
     EXPECT_TRUE(begun.ok());
@@ -39,7 +39,7 @@ class Time : public ::testing::Test {
   txn::Xid last;
 };
 
-TEST_F(Time, ThatWasYearsAheadIsSetBackByTheNextLeader) {
+TEST_F(Time, NextLeaderResetsTimeThatIsYearsAhead) {
   node.jump_wall_clock(10 * year_ms);
   node.until_it_leads();
   EXPECT_GT(commit_one(), LoneNode::began_ms + 9 * year_ms);
@@ -52,25 +52,25 @@ TEST_F(Time, ThatWasYearsAheadIsSetBackByTheNextLeader) {
   const auto outcome = [&](const txn::Xid& xid) {
     return node.coordinator().transactions().outcome(xid, std::nullopt, txn::Asker::watcher).verdict;
   };
-  EXPECT_EQ(outcome(from_the_future), txn::Verdict::committed) << "what was decided stays decided";
+  EXPECT_EQ(outcome(from_the_future), txn::Verdict::committed) << "decisions survive a time reset";
   node.restart();
   node.until_it_leads();
   EXPECT_EQ(outcome(from_the_future), txn::Verdict::committed);
   EXPECT_EQ(outcome(last), txn::Verdict::committed);
 }
 
-TEST_F(Time, OfAFewMinutesAheadIsKept) {
+TEST_F(Time, KeepsTimeThatIsMinutesAhead) {
   node.jump_wall_clock(600'000);
   node.until_it_leads();
   const std::uint64_t before = commit_one();
   node.jump_wall_clock(-600'000);
   node.restart();
   node.until_it_leads();
-  EXPECT_GE(commit_one(), before) << "transactions are ordered by when they began";
+  EXPECT_GE(commit_one(), before) << "transactions are ordered by start time";
 }
 
-// Xids have room until 2109. The year 3183 ends nothing: the node waits for its clock to be mended.
-TEST_F(Time, InWhichNoTransactionCanBeginIsWaitedOut) {
+// Xids can represent times until 2109. With a later clock, the node waits for the clock to be fixed.
+TEST_F(Time, WaitsForClockWithinXidRange) {
   node.jump_wall_clock(1'157 * year_ms);
   node.pass(60'000);
   EXPECT_FALSE(node.coordinator().is_leading());
@@ -81,7 +81,7 @@ TEST_F(Time, InWhichNoTransactionCanBeginIsWaitedOut) {
   EXPECT_EQ(clock_check(), "ok");
 }
 
-TEST_F(Time, IsSetBackOnlyIfTheLogIsMoreThanAnHourAhead) {
+TEST_F(Time, ResetsOnlyIfLogIsOverAnHourAhead) {
   node.jump_wall_clock(year_ms);
   node.until_it_leads();
   const std::uint64_t stamp_ms = commit_one();
@@ -95,7 +95,7 @@ TEST_F(Time, IsSetBackOnlyIfTheLogIsMoreThanAnHourAhead) {
   EXPECT_LT(restart_behind_by(3'600'500), stamp_ms);
 }
 
-TEST_F(Time, BeyondTheRangeOfXidsStartsNoTerm) {
+TEST_F(Time, NoTermStartsBeyondXidRange) {
   const auto leads_at = [&](std::uint64_t wall_ms) {
     node.jump_wall_clock(static_cast<std::int64_t>(wall_ms - node.now().wall_ms));
     node.restart();

@@ -14,62 +14,62 @@ Problem problem_of(raft::Refusal refusal, NodeId node) {
   using raft::Refusal;
   switch (refusal) {
     case Refusal::not_leader:
-      return {Code::not_ready, "this node has just lost leadership; try again", {}};
+      return {Code::not_ready, "leadership was lost; retry the request", {}};
     case Refusal::transferring:
-      return {Code::not_ready, "leadership is being transferred to another node; try again", {}};
+      return {Code::not_ready, "leadership is being transferred to another node; retry the request", {}};
     case Refusal::overloaded:
-      return {Code::overloaded, "too many changes wait to be replicated; try again later", {}};
+      return {Code::overloaded, "too many proposals are pending; retry later", {}};
     case Refusal::not_ready:
-      return {Code::not_ready, "this leader has only just been elected; try again", {}};
+      return {Code::not_ready, "the new leader is not ready yet; retry the request", {}};
     case Refusal::change_in_progress:
-      return {Code::not_ready, "the previous change of members is not finished; try again", {}};
+      return {Code::not_ready, "another membership change is in progress; retry later", {}};
     case Refusal::learner_behind:
       return {Code::not_ready,
-              fmt::format("node {} has not caught up yet; `vow cluster status` shows how far it is",
+              fmt::format("node {} has not caught up yet; `vow cluster status` shows its progress",
                           node.value()),
               {}};
     case Refusal::older_program:
       return {
           Code::not_ready,
-          fmt::format("node {} runs an older program, which does not understand all records of this cell: "
-                      "install the version that the others run, as `vow cluster versions` shows",
+          fmt::format("node {} runs an older version that cannot read all records of this cluster; "
+                      "upgrade it to the version of the other members (see `vow cluster versions`)",
                       node.value()),
           {}};
     case Refusal::invalid:
-      return {Code::invalid, "the cell would then have no voter, or too many members", {}};
+      return {Code::invalid, "the change would leave the cluster with no voters or too many members", {}};
     case Refusal::unchanged:
-      return {Code::invalid, "the cell is already as requested", {}};
+      return {Code::invalid, "the cluster already has the requested configuration", {}};
     case Refusal::unknown_node:
-      return {Code::not_found, fmt::format("node {} is not a voter of this cell", node.value()), {}};
+      return {Code::not_found, fmt::format("node {} is not a voter of this cluster", node.value()), {}};
   }
-  return {Code::invalid, "refused", {}};
+  return {Code::invalid, "the request was rejected", {}};
 }
 
-// Why an act has no effect on a saga.
+// Explains why an admin action has no effect on a saga.
 std::string_view why_not(sagas::Act::Kind act) {
   switch (act) {
     case sagas::Act::Kind::pause:
-      return "it is paused already";
+      return "it is already paused";
     case sagas::Act::Kind::resume:
-      return "only a paused one can be resumed";
+      return "only a paused saga can be resumed";
     case sagas::Act::Kind::turn_back:
-      return "it has turned back already, or its pivot may have begun, from which on nothing is undone";
+      return "it is already aborted, or its pivot step may have started";
     case sagas::Act::Kind::skip:
-      return "only a step that may be at work, or that waits to be undone, can be skipped";
+      return "only a step that may be running or awaits compensation can be skipped";
     case sagas::Act::Kind::force:
       break;
   }
-  return "it has ended";
+  return "it has already finished";
 }
 
 Problem unknown_fate() {
   return {Code::unknown,
-          "leadership was lost while the change was being replicated, so it may or may not have happened. "
-          "Check before you repeat it",
+          "leadership was lost while the change was being replicated, so it may or may not have been applied; "
+          "check the current state before retrying",
           {}};
 }
 
-// Passes on the result of something that was to be replicated.
+// Adapts `done` to receive the result of a proposal.
 node::CommandDone tell(Done<void> done, NodeId node) {
   return [done = std::move(done), node](const node::CommandResult& result) {
     switch (result.outcome) {
@@ -85,7 +85,7 @@ node::CommandDone tell(Done<void> done, NodeId node) {
 
 Failure<Problem> no_such_saga(const sagas::SagaId& saga) {
   return reject(Code::not_found,
-                fmt::format("saga {} does not run: it has ended, or never began", to_string(saga)));
+                fmt::format("saga {} is not running: it has finished or never started", to_string(saga)));
 }
 
 raft::Membership membership_of(const raft::Configuration& configuration) {
@@ -107,7 +107,7 @@ void AdminService::force(const txn::Xid& xid, txn::BranchName branch, bool commi
                                                transaction->state == txn::State::rolling_back);
   if (!ends)
     return done(
-        reject(Code::not_found, fmt::format("{} is not decided yet, or all its branches are done: only a "
+        reject(Code::not_found, fmt::format("{} is undecided or already finished: only a "
                                             "branch that cannot finish can be forced",
                                             txn::to_string(xid))));
   using Standing = txn::OpenBranch::Standing;
@@ -128,7 +128,7 @@ Result<void, Problem> AdminService::retry(const sagas::SagaId& saga) {
   if (leader_.machine.sagas().find(saga) == nullptr) return no_such_saga(saga);
   if (sagas_.retry(saga)) return {};
   return reject(Code::not_found,
-                fmt::format("no step of saga {} waits for another attempt", to_string(saga)));
+                fmt::format("no step of saga {} is waiting for a retry", to_string(saga)));
 }
 
 void AdminService::act(const sagas::SagaId& id, sagas::Act act, const std::string& step, Done<void> done) {
@@ -143,30 +143,30 @@ void AdminService::act(const sagas::SagaId& id, sagas::Act act, const std::strin
     act.step = static_cast<std::size_t>(at - steps.begin());
     if (const auto& by = saga->steps()[act.step].transaction)
       return refuse(fmt::format(
-          "step {} is a transaction that is committed, and not all of its databases have confirmed that: "
-          "`vow tx show {}` says which, and `vow tx resolve` ends a branch by hand",
+          "step {} is a committed transaction with unconfirmed branches; "
+          "`vow tx show {}` lists them, and `vow tx resolve` resolves one manually",
           step, to_string(by->xid)));
     const bool has_turned_back = saga->state() == sagas::State::compensating;
     if (has_turned_back && !act.undoes)
       return refuse(
-          fmt::format("saga {} has turned back, so step {} is to be undone: undo it by hand, and "
-                      "then skip it as undone (--compensated)",
+          fmt::format("saga {} is aborted, so step {} must be compensated; compensate it manually, "
+                      "then skip it with --compensated",
                       to_string(id), step));
     if (act.undoes && !has_turned_back)
       return refuse(
-          fmt::format("saga {} has not turned back, so step {} cannot count as undone", to_string(id), step));
+          fmt::format("saga {} is not aborted, so step {} cannot be marked as compensated", to_string(id), step));
   }
   act.at_ms = leader_.clock_ms();
-  // Tried on a copy, so that whoever asks is told why it cannot be.
+  // Dry run on a copy, so that the caller learns why the action is rejected.
   if (!sagas::Saga(*saga).act(act))
-    return refuse(fmt::format("saga {} is {}{}, so this cannot be: {}", to_string(id), name(saga->state()),
+    return refuse(fmt::format("saga {} is {}{}, so this action is not allowed: {}", to_string(id), name(saga->state()),
                               saga->is_paused() ? " and paused" : "", why_not(act.kind)));
   const auto told = [done = std::move(done)](const node::CommandResult& result) {
     const bool came_too_late = result.outcome == node::Outcome::done && result.answer == no_effect;
     if (!came_too_late) return tell(done, NodeId())(result);
     done(reject(Code::invalid,
-                "the saga has gone on meanwhile, so this has changed nothing: look "
-                "at it again"));
+                "the action had no effect because the saga changed concurrently; "
+                "check its current state"));
   };
   leader_.node.submit(Payload(machine::encode(sagas::Acted{id, std::move(act)})), told);
 }
@@ -176,7 +176,7 @@ void AdminService::add_member(NodeId node, MemberAddresses addresses, Done<void>
   if (wanted.voters.contains(node) || wanted.learners.contains(node))
     return done(Failure{problem_of(raft::Refusal::unchanged, node)});
   wanted.learners.insert(node);
-  // All members must know the new member's addresses before anyone sends it something.
+  // Members must know the new member's addresses before they send it messages.
   set_addresses(node, addresses);
   leader_.node.change_membership(wanted, tell(std::move(done), node));
 }
@@ -185,7 +185,7 @@ void AdminService::promote_member(NodeId node, Done<void> done) {
   raft::Membership wanted = membership_of(leader_.node.raft().configuration());
   if (wanted.learners.erase(node) == 0)
     return done(reject(Code::not_found,
-                       fmt::format("node {} is not a learner of this cell; add it first", node.value())));
+                       fmt::format("node {} is not a learner of this cluster; add it first", node.value())));
   wanted.voters.insert(node);
   leader_.node.change_membership(wanted, tell(std::move(done), node));
 }
@@ -193,7 +193,7 @@ void AdminService::promote_member(NodeId node, Done<void> done) {
 void AdminService::remove_member(NodeId node, Done<void> done) {
   raft::Membership wanted = membership_of(leader_.node.raft().configuration());
   if (wanted.voters.erase(node) + wanted.learners.erase(node) == 0)
-    return done(reject(Code::not_found, fmt::format("node {} is not a member of this cell", node.value())));
+    return done(reject(Code::not_found, fmt::format("node {} is not a member of this cluster", node.value())));
   leader_.node.change_membership(wanted, tell(std::move(done), node));
 }
 
@@ -207,7 +207,7 @@ Result<void, Problem> AdminService::transfer_leadership(NodeId to) {
   if (const auto astray_ms = leader_.node.clock_astray_ms(to))
     return reject(
         Code::not_ready,
-        fmt::format("the clock of node {} is {} most members' clocks: repair its time synchronisation first",
+        fmt::format("the clock of node {} is {} most members' clocks; fix its time synchronization first",
                     to.value(), distance(*astray_ms)));
   const auto taken = leader_.node.transfer_leadership(to);
   if (!taken) return Failure{problem_of(taken.error(), to)};

@@ -1,5 +1,5 @@
-// What the parts of a leader share: the term and its clock, the replicated state, the delivery of work to
-// participants, and the way to have something replicated.
+// State that the services of a leader share: the term and its clock, the replicated state, Delivery, and
+// access to the log.
 #pragma once
 
 #include <map>
@@ -37,19 +37,17 @@ class LeaderContext {
   // Returns a token that expires with the leader, for callbacks that may outlive it.
   [[nodiscard]] std::weak_ptr<void> lifetime() const { return lifetime_; }
 
-  // --- time
   void now(txn::Moment now) { now_ = now; }
   [[nodiscard]] std::uint64_t monotonic_ms() const { return now_.monotonic_ms; }
-  // The time of the term's clock. It never goes back, and continues where the last term's clock ended.
+  // Returns the time of the term clock, which is monotonic and continues from the previous term's clock.
   [[nodiscard]] std::uint64_t clock_ms() const {
     if (VOW_INJECTED_BUG(wall_clock_for_term_clock)) return now_.wall_ms;
     return clock_.now_ms(now_.monotonic_ms);
   }
   [[nodiscard]] bool clock_is_off() const { return clock_.is_off(now_); }
 
-  // --- what is to be replicated
   void propose(const machine::Command& command) { propose(Payload(machine::encode(command))); }
-  // Replicates the command, after which Leader::applied() is called. A command is never withdrawn: if the log has no
+  // Replicates the command, after which Leader::on_applied() is called. A command is never withdrawn: if the log has no
   // capacity for it, it is proposed again at the next tick. An unknown outcome means that leadership is lost.
   void propose(Payload command) {
     has_proposed_ = true;
@@ -60,19 +58,19 @@ class LeaderContext {
   void propose_refused() {
     for (Payload& command : std::exchange(refused_, {})) propose(std::move(command));
   }
-  // Whether something was proposed since the last call.
+  // Returns true if a command was proposed since the last call.
   [[nodiscard]] bool has_proposed() { return std::exchange(has_proposed_, false); }
 
-  // --- sessions have numbers that are unique within the term
+  // Session numbers are unique within the term.
   [[nodiscard]] bool has_session_number_left() const { return last_session_ < txn::Xid::session_max; }
   [[nodiscard]] std::uint32_t sessions_opened() const { return last_session_; }
   [[nodiscard]] txn::SessionNumber next_session() { return txn::SessionNumber(++last_session_); }
-  // The session's number as delivery knows it; 0 if the session is of another term.
+  // Returns the session's term-local number, as Delivery uses it, or 0 for a session of another term.
   [[nodiscard]] txn::SessionNumber here(txn::SessionNumber session) const {
     return txn::term_of(session) == term ? txn::SessionNumber(txn::nth_of(session)) : txn::SessionNumber();
   }
 
-  // --- requests that were refused for want of room, by the setting of the limit
+  // Counts of requests rejected by a limit, keyed by the name of its setting.
   using Refusals = std::map<std::string, std::uint64_t, std::less<>>;
   void count_refusal(std::string_view setting) { ++refusals_[std::string(setting)]; }
   [[nodiscard]] const Refusals& refusals() const { return refusals_; }

@@ -5,14 +5,14 @@
 namespace vow::services {
 
 Problem NodeContext::not_leading() const {
-  if (draining) return {Problem::Code::not_ready, "this node is shutting down; ask another", {}};
+  if (draining) return {Problem::Code::not_ready, "this node is shutting down; use another node", {}};
   const std::string leader = this->leader().client;
   if (!leader.empty()) {
-    return {Problem::Code::ask_leader, fmt::format("this node does not lead; the node at {} does", leader),
+    return {Problem::Code::ask_leader, fmt::format("this node is not the leader; the leader is at {}", leader),
             leader};
   }
   return {Problem::Code::not_ready,
-          "no node is known to lead at this moment: an election takes a second or two, if a majority is up",
+          "no leader is known; an election takes a few seconds if a majority of the nodes is up",
           {}};
 }
 

@@ -55,7 +55,7 @@ std::string Replica::apply(storage::LogPosition at, std::string_view bytes) {
   const auto command = machine::decode(bytes);
   VOW_CHECK(
       command.has_value(),
-      "entry {} holds a command that this version of vow does not know. Install the version that the other "
+      "entry {} contains a command that this version of vow does not know. Install the version that the other "
       "members run",
       at.index.value());
   ++figures_.records;

@@ -1,4 +1,4 @@
-// The cell's replicated state on a node: connects the pure machine to node::StateMachine.
+// The replicated state on one node. Adapts the pure state machine to node::StateMachine.
 #pragma once
 
 #include <functional>
@@ -9,16 +9,16 @@
 
 namespace vow::services {
 
-// The answer to a command that has changed nothing.
+// Result of a command that changed nothing.
 inline constexpr std::string_view no_effect = "nothing";
 
 class Replica final : public node::StateMachine {
  public:
-  // Called on the loop for each command, right after it has taken effect.
+  // A command that has just been applied.
   struct Change {
     storage::LogPosition at;
     const machine::Command& command;
-    std::string_view bytes;  // the command, as the log has it
+    std::string_view bytes;  // the encoded command
     machine::Effect effect;
   };
   using Applied = std::function<void(const Change&)>;
@@ -26,19 +26,20 @@ class Replica final : public node::StateMachine {
   explicit Replica(const txn::DecisionOptions& options = {}) : options_(options), machine_(options) {}
 
   void on_applied(Applied applied) { on_applied_ = std::move(applied); }
-  // Called when a snapshot has taken the place of the state, and applied() says up to where.
+  // Sets the callback for when a snapshot has replaced the state. The machine's applied position is current
+  // by then.
   void on_adopted(std::function<void()> adopted) { on_adopted_ = std::move(adopted); }
   [[nodiscard]] const machine::Machine& machine() const { return machine_; }
   struct Figures {
     std::uint64_t records = 0;
-    std::uint64_t bytes = 0;  // of the records
+    std::uint64_t bytes = 0;  // total size of the records
   };
-  // What this process has applied.
+  // Returns totals of the records that this process has applied.
   [[nodiscard]] const Figures& figures() const { return figures_; }
-  // The members' addresses according to this node's log, which may not be applied yet. At a start, applying
-  // it takes a leader, and the node needs the addresses to find one.
+  // Returns the members' addresses, including updates in unapplied log entries. After a restart, those
+  // entries cannot be applied without a leader, and the node needs the addresses to find one.
   [[nodiscard]] machine::Members members_in(const raft::Restored& restored) const;
-  // Sets the state with which the first nodes of a cell begin. To be called before bootstrap.
+  // Sets the initial state of a new cluster. Must be called before bootstrap.
   void found(const machine::Found& found, const machine::Members& members);
 
   std::string apply(storage::LogPosition at, std::string_view command) override;

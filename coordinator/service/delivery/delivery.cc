@@ -1,4 +1,4 @@
-// How one instruction is delivered, from being given to being confirmed.
+// State transitions of a command, from enqueue to confirmation.
 #include "coordinator/service/delivery/delivery.h"
 
 #include <algorithm>
@@ -24,7 +24,7 @@ void Delivery::instruct(const txn::Instruction& instruction, std::uint64_t now_m
     if (record.action == txn::Action::prepare && instruction.action != txn::Action::prepare)
       return drop(slot);
     if (record.key != instruction.preparation) return;
-    VOW_CHECK(record.action == instruction.action, "branch {} of {} was told to {} and now is to {}",
+    VOW_CHECK(record.action == instruction.action, "conflicting commands for branch {} of {}: {}, then {}",
               instruction.preparation.branch.view(), to_string(record.xid), name(record.action),
               name(instruction.action));
     is_known = true;
@@ -98,7 +98,8 @@ void Delivery::report(txn::SessionNumber number, const Report& report, std::uint
   const bool is_in_hand = record.place == Place::in_flight && record.holder == number.value();
   if (!report.done && !is_in_hand) return;
 
-  // Only a report with news is a sign of life. A session that no longer polls runs out of news, and expires.
+  // Only a report that changes state counts as a heartbeat, so a session that stops polling eventually
+  // expires.
   if (Session* session = sessions_.find(number)) {
     session->last_sign_ms = now_ms_;
     if (is_in_hand) session->load.took(now_ms_ - record.when_ms);
@@ -130,7 +131,7 @@ void Delivery::step_lost(Slot slot, const std::string& process) {
   report.xid = record.xid;
   report.key = record.key;
   report.action = record.action;
-  report.error = process + " was at work on it, and is gone or cut off";
+  report.error = process + " crashed or disconnected while running the step";
   output_.steps.push_back(std::move(report));
   drop(slot);
 }
@@ -147,8 +148,8 @@ void Delivery::failed(Slot slot, const Report& report) {
   leave_place(slot);
   count_failure(record, report.error);
   if (report.elsewhere || record.failures >= options_.voter_failures_max) record.voter = 0;
-  // The first time, another instance gets the command without delay. After that it backs off, so that it does
-  // not go round and round if nobody wants it.
+  // Only the first reassignment is immediate. Later ones back off, to avoid a busy loop if no instance
+  // accepts the command.
   if (report.elsewhere && !record.moved && has_another(record)) {
     record.moved = true;
     return assign(slot);
@@ -189,7 +190,7 @@ Session* Delivery::choose(const Undelivered& record) {
   return nullptr;
 }
 
-// The instance after the one that had the command last; if there is none, the one that the policy picks.
+// Returns the instance after the previous holder, or the policy's choice if there is no previous holder.
 std::size_t Delivery::first_choice(const Undelivered& record, const Resource& resource) {
   const Session* last = sessions_.find(txn::SessionNumber(record.holder));
   const ServedResource* served = last == nullptr ? nullptr : last->served(record.resource);
@@ -266,7 +267,6 @@ void Delivery::tick(std::uint64_t now_ms) {
   catch_up();
 }
 
-// Carries out what is due by now.
 void Delivery::catch_up() {
   begin_part();
   wheel_.advance(table_, now_ms_, [this](Slot slot) {
@@ -311,13 +311,13 @@ void Delivery::pass_on_left() {
   }
 }
 
-// Gives waiting commands to sessions that have room.
+// Assigns waiting commands to sessions that have regained capacity.
 void Delivery::fill_freed() {
   begin_part();
   while (!freed_.empty() && may_go_on()) {
     if (Session* session = sessions_.find(freed_.front())) {
       for (const ServedResource& served : session->serves) assign_waiting(resources_[served.resource]);
-      if (!may_go_on()) return;  // perhaps it can take more
+      if (!may_go_on()) return;  // the session may have capacity left
       session->is_freed = false;
       step(session->serves.size());
     }

@@ -1,40 +1,36 @@
-// Brings instructions to the participants that poll for them, until each is confirmed.
+// Delivers commands to the participants that poll for them, and retries until each command is confirmed.
 //
-//              instruct
-//                 │ choose: the session that voted; else an instance, by the resource's policy; else nobody
+//              enqueue
+//                 │ choose: the session that voted; else an instance, by the resource's policy; else none
 //        ┌────────┴──────────┐
-//        ▼      someone      ▼                  handed out at a poll
-//     waiting ───────────▶ queued ─────────────────────────────────────────▶ in_flight ──done──▶ confirmed
-//        ▲    can take it    ▲                                                 │  │  │
-//        │                   │◀──────────── no report in time, or elsewhere ───┘  │  │
-//        │                   │              for the first time: to another        │  │
+//        ▼    an instance    ▼                  sent in a poll response
+//     waiting ───────────▶ queued ─────────────────────────────────────────▶ in_flight ───ok───▶ confirmed
+//        ▲    has capacity   ▲                                                 │  │  │
+//        │                   │◀─────────── report timeout, or first reassign ──┘  │  │
 //        │                   │                                                    │  │ failed
-//        │  session is gone  │                        session is gone             │  ▼
+//        │  session ended    │                        session ended               │  ▼
 //        └──── choose ◀──────┴────────────────────────── choose ◀─────────────────┘ backing_off
 //                 ▲                                                                    │
-//                 └──────────────────────────── due ───────────────────────────────────┘
+//                 └────────────────────── backoff expired ─────────────────────────────┘
 //
-// What holds, after each call (check_invariants):
-//   - Every record is in exactly one of these places, and in its resource's backlog.
-//   - A record is queued for, or in flight to, at most one session, which lives or has just ended. An earlier
-//     session that died or did not report in time may have the command too; commands are idempotent.
-//   - A session has at most `assigned_max` commands queued and in flight. So its end costs little, and others
-//     can take what it does not get to. (The limit does not hold for a voter that does not name the resource
-//     as its own.)
-//   - Nothing stays queued for longer than `queued_ms_max` at a session that polls too little, if another can
-//     take it.
-//   - After take_output(), something waits only while every instance of its resource is full, or has_more().
-//   - After a failed attempt, the next one goes to the next instance in turn. So if one of them can do it, it
-//     gets done. The voter is tried a few times first.
-//   - An attempt at a saga's step ends with its first report: whether there is another one is the saga's matter.
-//     While the session lives that has it, no other gets it, since steps may take long. If its process falls silent, that is
-//     an error of the step, which may have caused it.
+// Invariants (check_invariants):
+//    - Every record is in exactly one of these states, and in its resource's backlog.
+//    - A record is assigned to at most one session, which is open or has just ended. An earlier session that
+//      died or timed out may still execute the command; commands are idempotent.
+//    - A session has at most `max_assigned` commands queued and in flight, so removing it is cheap and other
+//      sessions get the excess. (A voter that does not serve the resource is exempt.)
+//    - No command stays queued at a slow session beyond `max_queued_ms` if another session can take it.
+//    - After take_output(), a command waits only if every instance of its resource is full, or has_more().
+//    - Retries rotate through the instances, so a command succeeds if any instance can execute it. The voter
+//      gets the first few attempts.
+//    - An attempt at a saga step ends with its first report; SagaService decides on retries. Steps may run
+//      long, so an attempt is not reassigned while its session is open. An expired session fails the attempt,
+//      because the step may have crashed the process.
 //
-// Delivery is deterministic: its owner provides time and randomness, and take_output() returns what happens.
-// Nothing here is stored anywhere else: a new leader gets its instructions again. A call costs a few hash
-// look-ups; what waits or backs off costs memory alone. Work that follows from time passing and from sessions
-// ending is limited to some thousand steps in a turn (`steps_at_once`), however many sessions end together
-// and whatever they had.
+// Delivery is deterministic: the owner provides time and randomness, and collects results with take_output().
+// Nothing is persisted; a new leader enqueues the commands again. A call costs a few hash lookups, and
+// waiting records cost only memory. Work triggered by timers and ended sessions is limited by `work_budget`
+// in each loop iteration, however many sessions end together.
 #pragma once
 
 #include <algorithm>
@@ -52,41 +48,41 @@ class Delivery : public DeliveryState {
  public:
   Delivery(const DeliveryOptions& options, Random random) : DeliveryState(options), random_(random) {}
 
-  // --- sessions. The caller chooses their numbers and limits how many there are.
+  // The caller assigns session numbers and limits the number of sessions.
   void open(txn::SessionNumber session, const OpenSession& request, std::uint64_t now_ms);
   void close(txn::SessionNumber number, std::uint64_t now_ms);
-  // The connection over which the session polled last has closed. Either it polls again within a moment, or
-  // its process is gone and need not be waited for. If the session has changed to another connection since,
-  // the call has no effect.
+  // Shortens the session's timeout because the connection of its last poll has closed: a live process polls
+  // again promptly. Has no effect if the session has since moved to another connection.
   void cut_off(txn::SessionNumber session, std::uint64_t over, std::uint64_t now_ms);
-  // Answered in the output, exactly once. A second poll of a session ends the first without commands.
+  // Registers a poll, whose result appears in the output exactly once. A second poll of a session completes
+  // the first without commands.
   void poll(const Poll& poll, PollToken token, std::uint64_t now_ms);
-  // A success is believed from any session, however late. A failure is believed only from the session that
-  // has the command.
+  // Handles a report. Success is accepted from any session at any time; failure only from the session that
+  // holds the command.
   void report(txn::SessionNumber session, const Report& report, std::uint64_t now_ms);
 
-  // --- instructions
-  // A commit or rollback takes the place of `prepare` for the same branch. A repetition changes nothing.
+  // Queues a command for a branch. A commit or rollback replaces a pending `prepare` for the same branch.
+  // Idempotent.
   void instruct(const txn::Instruction& instruction, std::uint64_t now_ms);
   // Queues an attempt at a step of a saga that `xid` began. Idempotent.
   void instruct(const txn::Xid& xid, const StepKey& step, const std::string& resource, std::uint64_t now_ms);
-  void forget(const txn::Xid& xid);  // but not the steps of its sagas
+  void forget(const txn::Xid& xid);  // keeps the steps of the transaction's sagas
   void forget(const txn::Xid& xid, const txn::BranchName& branch);
   void forget(const txn::Xid& xid, const WorkKey& key);
-  // The command, which has been handed out, was not sent after all. It comes with the next poll.
+  // Requeues a command that was dispatched but not sent.
   void was_not_sent(const Command& command);
-  // Retries now the commands of this transaction that back off. False if it has no commands here.
+  // Ends the backoff of the transaction's commands. Returns false if the transaction has no pending commands.
   bool retry(const txn::Xid& xid, std::uint64_t now_ms);
 
   void tick(std::uint64_t now_ms);
-  // Forgets everything and answers those who poll.
+  // Drops all state and completes the pending polls.
   void end();
 
   struct Answered {
     enum class End : std::uint8_t {
-      commands,    // perhaps none
+      commands,    // the list may be empty
       no_session,  // never opened, closed or expired
-      ended,       // by close() or end()
+      ended,       // by close() or shutdown()
     };
     PollToken token;
     End how = End::commands;
@@ -101,11 +97,11 @@ class Delivery : public DeliveryState {
   struct Output {
     std::vector<Answered> polls;
     std::vector<Confirmed> confirmed;
-    std::vector<Report> steps;  // what became of attempts at sagas' steps
+    std::vector<Report> steps;  // results of saga step attempts
   };
-  // To be called after the calls of one turn: what came together is handed out together.
+  // Returns the accumulated output. Call once per batch of calls, so that commands share poll responses.
   [[nodiscard]] Output take_output();
-  // There is more to do: take_output() should be called again soon.
+  // Returns true if work remains and take_output() should be called again soon.
   [[nodiscard]] bool has_more() const {
     return is_behind_ || !orphans_.empty() || !freed_.empty() || !ready_.empty();
   }
@@ -114,7 +110,7 @@ class Delivery : public DeliveryState {
   void pass(std::uint64_t now_ms) { now_ms_ = std::max(now_ms_, now_ms); }
   [[nodiscard]] Resources::Number resource_number(const std::string& name);
 
-  // How one record moves (delivery.cc).
+  // State transitions of a record (delivery.cc).
   void add(const txn::Xid& xid, const WorkKey& key, txn::Action action, const std::string& resource,
            txn::SessionNumber voter);
   void assign(Slot slot);
@@ -133,7 +129,7 @@ class Delivery : public DeliveryState {
   void count_failure(Undelivered& record, std::string error);
   [[nodiscard]] bool has_another(const Undelivered& record) const;
 
-  // What is carried out a part at a time.
+  // Incremental work. Each phase has its own budget.
   void begin_part() { steps_left_ = options_.steps_at_once; }
   void step(std::size_t count = 1) { steps_left_ -= std::min(steps_left_, count); }
   [[nodiscard]] bool may_go_on() const { return steps_left_ > 0; }
@@ -146,21 +142,21 @@ class Delivery : public DeliveryState {
   void mark_ready(Session& session);
   void hand_out(Session& session);
   void answer(Session& session, Answered::End how, std::vector<Command> commands = {});
-  // When the session expires, and when the oldest report that it owes is overdue.
+  // Return the deadlines of the session and of its oldest outstanding report.
   [[nodiscard]] std::uint64_t expires_at_ms(const Session& session) const;
   [[nodiscard]] std::uint64_t overdue_at_ms(const Session& session) const;
   void awake(Session& session);
   void report_overdue(Session& session, Slot slot);
   void pass_on_unclaimed(Session& session);
   void schedule(Session& session);
-  // `lost`: the process fell silent.
+  // `lost` is true if the session expired instead of being closed.
   void remove(Session& session, bool lost = false);
   void remove_instance(const ServedResource& served);
 
   Random random_;
-  std::deque<txn::SessionNumber> ready_;  // may get an answer
-  std::size_t steps_left_ = 0;            // of this part of the turn
-  bool is_behind_ = false;                // more may be due than was carried out
+  std::deque<txn::SessionNumber> ready_;  // sessions whose poll may be ready to complete
+  std::size_t steps_left_ = 0;            // remaining budget of the current phase
+  bool is_behind_ = false;                // the budget ran out while processing timers
   Output output_;
 };
 

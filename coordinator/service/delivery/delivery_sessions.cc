@@ -1,4 +1,4 @@
-// Sessions: how they come, poll, fall silent and go.
+// Session lifecycle: opening, polling, expiry and closing.
 #include <algorithm>
 #include <utility>
 
@@ -10,7 +10,7 @@ namespace vow::services {
 
 void Delivery::open(txn::SessionNumber number, const OpenSession& request, std::uint64_t now_ms) {
   pass(now_ms);
-  VOW_CHECK(!number.is_zero() && number.value() <= txn::Xid::session_max, "a session cannot have number {}",
+  VOW_CHECK(!number.is_zero() && number.value() <= txn::Xid::session_max, "invalid session number {}",
             number.value());
   Session& session = sessions_.add(number);
   session.process = request.process;
@@ -25,7 +25,7 @@ void Delivery::open(txn::SessionNumber number, const OpenSession& request, std::
   const std::uint64_t process = checksum(request.process);
   for (const auto& [resource, weight] : weights) {
     const auto nth = static_cast<std::uint32_t>(session.serves.size());
-    if (nth > 0 && session.serves.back().resource == resource) continue;  // it was named twice
+    if (nth > 0 && session.serves.back().resource == resource) continue;  // duplicate resource
     Instances& instances = resources_[resource].instances;
     session.serves.push_back({resource, static_cast<std::uint32_t>(instances.size())});
     if (instances.empty()) ++served_;
@@ -60,7 +60,7 @@ void Delivery::remove(Session& session, bool lost) {
   sessions_.erase(session.number);
 }
 
-// The last instance takes the free place, so the cost does not depend on how many instances there are.
+// Swaps with the last instance, for removal in constant time.
 void Delivery::remove_instance(const ServedResource& served) {
   Instances& instances = resources_[served.resource].instances;
   const Instance& last = instances[served.at] = instances.back();
@@ -93,7 +93,7 @@ void Delivery::cut_off(txn::SessionNumber number, std::uint64_t over, std::uint6
   pass(now_ms);
   Session* session = sessions_.find(number);
   if (session == nullptr || session->over != over || VOW_INJECTED_BUG(cut_off_unheard)) return;
-  if (session->poll) answer(*session, Answered::End::commands);  // nobody hears it
+  if (session->poll) answer(*session, Answered::End::commands);  // the response is discarded
   session->last_sign_ms = now_ms_;
   session->is_cut_off = true;
   schedule(*session);
@@ -136,7 +136,7 @@ void Delivery::hand_out(Session& session) {
 }
 
 void Delivery::answer(Session& session, Answered::End how, std::vector<Command> commands) {
-  // The poll was a sign of life while it was held, but not for longer than it was to be held.
+  // A pending poll counts as a heartbeat, but only until its deadline.
   session.last_sign_ms = std::min(now_ms_, session.poll->until_ms);
   output_.polls.push_back({session.poll->token, how, std::move(commands)});
   session.poll.reset();
@@ -156,7 +156,7 @@ std::uint64_t Delivery::overdue_at_ms(const Session& session) const {
 }
 
 void Delivery::awake(Session& session) {
-  // Whatever is not reached now wakes the session again.
+  // If the budget runs out, schedule() arms the timer again for the remaining commands.
   for (; overdue_at_ms(session) <= now_ms_ && may_go_on(); step())
     report_overdue(session, session.in_flight.front());
   pass_on_unclaimed(session);
@@ -170,7 +170,7 @@ void Delivery::report_overdue(Session& session, Slot slot) {
   session.load.took(now_ms_ - record.when_ms);
   leave_place(slot);
   if (record.key.is_step()) {
-    record.voter = record.holder;  // it may still be at work
+    record.voter = record.holder;  // the step may still be running
   } else {
     count_failure(record, fmt::format("session {} ({}) did not report within {} ms", session.number.value(),
                                       session.process, options_.report_timeout_ms));
@@ -186,7 +186,7 @@ void Delivery::pass_on_unclaimed(Session& session) {
     if (record.when_ms + options_.queued_ms_max > now_ms_) return;
     leave_place(slot);
     record.voter = 0;
-    // If no other session can take it, it goes to the end of the same queue.
+    // If no other session can take the command, it moves to the back of the same queue.
     assign(slot);
   }
 }

@@ -81,7 +81,7 @@ std::vector<ResourceShown> DeliveryState::resources(std::uint64_t now_ms) const 
   now_ms = std::max(now_ms, now_ms_);
   std::vector<ResourceShown> shown;
   resources_.for_each([&](const Resource& resource) {
-    // A saga's step may take long.
+    // A running saga step may take long, so it does not count as waiting.
     const Undelivered* const oldest = resource.all.empty() ? nullptr : &table_[resource.all.front()];
     const bool waits = oldest != nullptr && !(oldest->key.is_step() && oldest->place == Place::in_flight);
     const std::uint64_t since_ms = waits ? oldest->since_ms : now_ms;
@@ -112,14 +112,14 @@ void DeliveryState::check_places() const {
     std::uint64_t since_ms = 0;
     std::size_t failing = 0;
     for (Slot at = resource.all.front(); at != no_slot; at = AgeList::next(table_, at)) {
-      VOW_CHECK(table_[at].since_ms >= since_ms, "the backlog of {} is not by age", resource.name);
+      VOW_CHECK(table_[at].since_ms >= since_ms, "the backlog of {} is not sorted by age", resource.name);
       since_ms = table_[at].since_ms;
       failing += table_[at].failures > 0 ? 1 : 0;
     }
-    VOW_CHECK(failing == resource.failing, "{} has {} failing commands and counts {}", resource.name, failing,
+    VOW_CHECK(failing == resource.failing, "{} has {} failing commands but its counter is {}", resource.name, failing,
               resource.failing);
     for (Slot at = resource.waiting.front(); at != no_slot; at = PlaceList::next(table_, at)) {
-      VOW_CHECK(table_[at].place == Place::waiting, "slot {} waits, and is elsewhere", at);
+      VOW_CHECK(table_[at].place == Place::waiting, "slot {} is in a waiting list but has another state", at);
     }
   });
   std::size_t assigned = 0;
@@ -130,7 +130,7 @@ void DeliveryState::check_places() const {
          {std::pair(&queue, Place::queued), std::pair(&in_flight, Place::in_flight)}) {
       for (Slot at = list->front(); at != no_slot; at = PlaceList::next(table_, at)) {
         VOW_CHECK(table_[at].place == place && table_[at].holder == number.value(),
-                  "slot {} is in a list of session {} that it does not know of", at, number.value());
+                  "slot {} is in a list of session {} but has another state or holder", at, number.value());
       }
     }
   };
@@ -138,7 +138,7 @@ void DeliveryState::check_places() const {
   for (const auto& [number, left] : orphans_) check_lists(number, left.queue, left.in_flight);
   VOW_CHECK(in_backlogs == table_.size(), "{} of {} records are in a backlog", in_backlogs, table_.size());
   VOW_CHECK(waiting + assigned + wheel_.size() == table_.size(),
-            "{} wait, {} are with sessions and {} back off, of {}", waiting, assigned, wheel_.size(),
+            "{} waiting, {} assigned and {} backing off do not add up to {}", waiting, assigned, wheel_.size(),
             table_.size());
 }
 
@@ -147,20 +147,20 @@ void DeliveryState::check_invariants() const {
   std::map<Place, std::size_t> places;
   table_.for_each([&](Slot slot, const Undelivered& record) {
     ++places[record.place];
-    VOW_CHECK(table_.find(record.xid, record.key) == slot, "slot {} is not found by its name", slot);
+    VOW_CHECK(table_.find(record.xid, record.key) == slot, "slot {} is not found by its key", slot);
     VOW_CHECK(record.place != Place::backing_off || record.when_ms <= now_ms_ + options_.backoff.cap_ms,
               "slot {} backs off until {} ms, more than {} ms from now", slot, record.when_ms,
               options_.backoff.cap_ms);
   });
-  VOW_CHECK(places[Place::backing_off] == wheel_.size(), "{} back off, and {} say so", wheel_.size(),
+  VOW_CHECK(places[Place::backing_off] == wheel_.size(), "the timer wheel has {} records, but {} are backing off", wheel_.size(),
             places[Place::backing_off]);
   for (const auto& [number, session] : sessions_.all()) {
     VOW_CHECK(session.load.outstanding == session.queue.size() + session.in_flight.size(),
-              "session {} has {} queued and {} in flight, and counts {}", number.value(),
+              "session {} has {} queued and {} in flight, but its counter is {}", number.value(),
               session.queue.size(), session.in_flight.size(), session.load.outstanding);
     VOW_CHECK(session.in_flight.size() <= options_.in_flight_max, "session {} has {} commands in flight",
               number.value(), session.in_flight.size());
-    VOW_CHECK(session.wakes_at_ms != Session::never, "nobody will look at session {}", number.value());
+    VOW_CHECK(session.wakes_at_ms != Session::never, "session {} has no timer", number.value());
   }
   check_instances();
 }
@@ -174,7 +174,7 @@ void DeliveryState::check_instances() const {
       const Instance& instance = resources_[served.resource].instances.at(served.at);
       VOW_CHECK(
           instance.session == number && instance.nth == nth && session.served(served.resource) == &served,
-          "session {} does not find its instance of {}", number.value(), resources_[served.resource].name);
+          "session {} has a stale reference to its instance of {}", number.value(), resources_[served.resource].name);
     }
     serves += session.serves.size();
   }
@@ -188,8 +188,8 @@ void DeliveryState::check_instances() const {
   });
   std::size_t served = 0;
   resources_.for_each([&](const Resource& resource) { served += resource.instances.empty() ? 0 : 1; });
-  VOW_CHECK(served == served_, "{} resources are served, and {} are counted", served, served_);
-  VOW_CHECK(instances == serves, "{} instances are known, and sessions say {}", instances, serves);
+  VOW_CHECK(served == served_, "{} resources are served, but the counter is {}", served, served_);
+  VOW_CHECK(instances == serves, "resources have {} instances, but sessions have {}", instances, serves);
 }
 
 }  // namespace vow::services

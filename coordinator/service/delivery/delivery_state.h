@@ -18,36 +18,35 @@
 namespace vow::services {
 
 struct DeliveryOptions {
-  std::uint64_t session_expires_ms = 10'000;  // of silence
-  std::uint64_t cut_off_expires_ms = 1'000;   // once its connection has closed
-  std::uint64_t poll_wait_ms_max = 60'000;    // a held poll counts as a sign of life for at most this long
+  std::uint64_t session_expires_ms = 10'000;  // without a heartbeat
+  std::uint64_t cut_off_expires_ms = 1'000;   // after the session's connection has closed
+  std::uint64_t poll_wait_ms_max = 60'000;    // upper bound on how long a poll is held
   std::uint64_t report_timeout_ms = 5'000;
-  std::uint64_t queued_ms_max = 10'000;  // for a session that does not take it; then another one gets it
+  std::uint64_t queued_ms_max = 10'000;  // before a queued command is reassigned
   BackoffOptions backoff;
-  std::size_t in_flight_max = 10'000;  // for one session
-  std::size_t assigned_max = 20'000;   // for one session, with what is queued for it
+  std::size_t in_flight_max = 10'000;  // per session
+  std::size_t assigned_max = 20'000;   // per session, queued and in flight
   std::size_t backlog_max = 1'000'000;
-  std::uint32_t voter_failures_max = 3;  // then the other instances are tried
+  std::uint32_t voter_failures_max = 3;  // before other instances are tried
   std::size_t error_size_max = 500;
-  // How many commands to move or hand out, and resources to look at, in each part of a turn; the next one
-  // continues there.
+  // Maximum number of commands and resources to process in each phase of a loop iteration.
   std::size_t steps_at_once = 5'000;
   Policy policy = Policy::round_robin;
-  std::map<std::string, Policy> policies;  // of single resources
+  std::map<std::string, Policy> policies;  // overrides by resource
 };
 
 class DeliveryState {
  public:
   [[nodiscard]] const DeliveryOptions& options() const { return options_; }
-  // The resource has as many undelivered commands as is allowed, so new votes for it should be refused.
+  // Returns true if the resource's backlog is full, in which case new votes for it should be rejected.
   [[nodiscard]] bool is_overloaded(const std::string& resource) const;
   [[nodiscard]] std::size_t undelivered() const { return table_.size(); }
   [[nodiscard]] std::size_t session_count() const { return sessions_.size(); }
-  // Whether a process is here that runs sagas under this number.
+  // Returns true if a session with this saga owner ID is open.
   [[nodiscard]] bool has_owner(std::uint64_t owner) const { return owners_.contains(owner); }
   [[nodiscard]] bool has_session(txn::SessionNumber session) const { return sessions_.has(session); }
 
-  // What the session's process calls itself; empty: there is no such session.
+  // Returns the session's process name, or an empty string if the session does not exist.
   [[nodiscard]] std::string process_of(txn::SessionNumber session) const;
 
   struct Progress {
@@ -55,21 +54,21 @@ class DeliveryState {
     txn::Action action = txn::Action::commit;
     std::uint32_t attempts = 0;
     std::string last_error;
-    std::uint64_t next_attempt_in_ms = 0;  // backing off
-    txn::SessionNumber session;            // queued, in flight: who has it
+    std::uint64_t next_attempt_in_ms = 0;  // set while backing off
+    txn::SessionNumber session;            // the holder, while queued or in flight
     bool operator==(const Progress&) const = default;
   };
   // Returns nothing if no command is pending for this branch or step.
   [[nodiscard]] std::optional<Progress> progress_of(const txn::Xid& xid, const WorkKey& key) const;
   [[nodiscard]] std::size_t instances_of(const std::string& resource) const;
   [[nodiscard]] std::size_t resource_count() const { return resources_.size(); }
-  // How many of them have an instance, and how many would have one with these.
+  // Return the number of resources with an instance: currently, and after adding `resources`.
   [[nodiscard]] std::size_t served_count() const { return served_; }
   [[nodiscard]] std::size_t served_count_with(const std::vector<Served>& serves) const;
-  // By number. All lists of served resources together have at most `served_shown_max` names.
+  // Maximum total number of resource names in the result of sessions(), which is sorted by session number.
   static constexpr std::size_t served_shown_max = 50'000;
   [[nodiscard]] std::vector<SessionShown> sessions(std::uint64_t now_ms) const;
-  [[nodiscard]] std::vector<ResourceShown> resources(std::uint64_t now_ms) const;  // by name
+  [[nodiscard]] std::vector<ResourceShown> resources(std::uint64_t now_ms) const;  // sorted by name
   void check_invariants() const;
 
  protected:
@@ -78,21 +77,21 @@ class DeliveryState {
   [[nodiscard]] bool has_room(const Load& load) const { return load.outstanding < options_.assigned_max; }
 
   const DeliveryOptions options_;
-  std::uint64_t now_ms_ = 0;  // as last told
+  std::uint64_t now_ms_ = 0;  // latest time passed in
   UndeliveredTable table_;
   Resources resources_;
-  std::size_t served_ = 0;  // of them, those with an instance
+  std::size_t served_ = 0;  // number of resources with an instance
   Sessions sessions_;
-  std::map<std::uint64_t, std::size_t> owners_;  // how many sessions each has
+  std::map<std::uint64_t, std::size_t> owners_;  // session count by saga owner ID
   BackoffWheel wheel_;
-  // The commands of sessions that have ended, until they are passed on.
+  // Commands of an ended session that await reassignment.
   struct Orphans {
     PlaceList in_flight;
     PlaceList queue;
-    std::optional<std::string> lost;  // the process, if it fell silent; none: it has closed the session
+    std::optional<std::string> lost;  // the process name, if the session expired
   };
   std::map<txn::SessionNumber, Orphans> orphans_;
-  std::deque<txn::SessionNumber> freed_;  // may take more
+  std::deque<txn::SessionNumber> freed_;  // sessions that have regained capacity
 
  private:
   void check_places() const;

@@ -1,5 +1,4 @@
-// A list through records of an UndeliveredTable, in the order in which they came. It needs no memory except
-// the links in the records, and a record can be removed from any place at once.
+// An intrusive FIFO list of the records in a PendingCommandTable, with constant-time removal.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +10,7 @@ namespace vow::services {
 template <Links Undelivered::*links>
 class SlotList {
  public:
-  // no_slot if it is empty.
+  // Returns no_slot if the list is empty.
   [[nodiscard]] Slot front() const { return first_; }
   [[nodiscard]] bool empty() const { return size_ == 0; }
   [[nodiscard]] std::size_t size() const { return size_; }
@@ -25,7 +24,7 @@ class SlotList {
     last_ = slot;
     ++size_;
   }
-  // It must be in this list.
+  // Requires that `slot` is in this list.
   void erase(UndeliveredTable& table, Slot slot) {
     const Links own = table[slot].*links;
     VOW_CHECK(own.prev != no_slot || first_ == slot, "slot {} is in another list", slot);

@@ -16,12 +16,12 @@ constexpr std::array<std::pair<Policy, std::string_view>, 6> names = {{
     {Policy::least_latency, "least_latency"},
 }};
 
-// Whose turn it is: that of the instance after the one that had the last turn.
+// A round-robin cursor that tolerates the removal of instances.
 class Turns {
  public:
   [[nodiscard]] std::size_t next(const Instances& instances) const {
     if (at_ >= instances.size()) return 0;
-    const bool has_gone = instances[at_].session != last_;  // and another has its place
+    const bool has_gone = instances[at_].session != last_;  // another instance now has its index
     return has_gone ? at_ : (at_ + 1) % instances.size();
   }
   void took(const Instances& instances, std::size_t at) {
@@ -74,7 +74,7 @@ class Weighted final : public Balancer {
   Random random_;
 };
 
-// Picks the instance with the least cost. Among equals, it takes turns, so that idle ones are used evenly.
+// Picks the instance with the lowest cost. Ties rotate, so that idle instances are used evenly.
 template <class Cost>
 class Least final : public Balancer {
  public:
@@ -103,14 +103,14 @@ struct Outstanding {
 };
 
 struct Latency {
-  // Latencies below a millisecond count alike, and an instance that is not measured yet is worth trying.
+  // Adding one millisecond makes sub-millisecond differences negligible, and gives an unmeasured instance a
+  // low but nonzero cost.
   double operator()(const Load& load) const {
     return (load.latency_ms + 1) * static_cast<double>(load.outstanding + 1);
   }
 };
 
-// Each transaction ranks all instances by a hash of the transaction and the instance, and takes the first
-// ("highest random weight").
+// Rendezvous hashing: picks the instance with the highest hash of transaction and instance.
 class ConsistentHash final : public Balancer {
  public:
   std::size_t pick(const Instances& instances, const txn::Xid& xid) override {
@@ -165,7 +165,7 @@ std::unique_ptr<Balancer> make_balancer(Policy policy, Random random) {
     case Policy::least_latency:
       return std::make_unique<Least<Latency>>();
   }
-  VOW_CHECK(false, "no policy has number {}", static_cast<int>(policy));
+  VOW_CHECK(false, "invalid policy {}", static_cast<int>(policy));
 }
 
 }  // namespace vow::services

@@ -1,15 +1,14 @@
-// Chooses the instance of a resource that gets a command, if none of them has a claim to it.
+// Policies for choosing the instance of a resource that receives a command without a preferred session.
 //
-//   round_robin        each in its turn
-//   weighted           by chance, in proportion to the weights that instances gave themselves
-//   random             by chance, all alike
-//   least_outstanding  who has the fewest commands that it has not reported on
-//   consistent_hash    the same one for the same transaction; when an instance comes or goes, only its own
-//                      share moves. An instance is known by its process' name, which outlives its sessions
-//   least_latency      who would be through first: its usual time to report, times what it has outstanding
+//    round_robin        in rotation
+//    weighted           at random, in proportion to the weights that the instances announced
+//    random             uniformly at random
+//    least_outstanding  fewest unreported commands
+//    consistent_hash    by transaction; adding or removing an instance moves only its share. Instances are
+//                       identified by process name, which is stable across sessions
+//    least_latency      lowest product of average latency and outstanding commands
 //
-// Picking by turns or at random costs the same however many instances there are. The other policies take time
-// linear in the instances of that one resource.
+// round_robin and random take constant time. The others are linear in the number of the resource's instances.
 #pragma once
 
 #include <cstdint>
@@ -34,10 +33,10 @@ enum class Policy : std::uint8_t {
 [[nodiscard]] std::string_view name(Policy policy);
 [[nodiscard]] std::optional<Policy> policy_named(std::string_view name);
 
-// How busy a session is.
+// The load of a session.
 struct Load {
-  std::size_t outstanding = 0;  // commands queued for it or in its hands
-  double latency_ms = 0;        // from handing a command out to its report, exponentially weighted
+  std::size_t outstanding = 0;  // commands queued or in flight
+  double latency_ms = 0;        // moving average, from dispatch to report
 
   void took(std::uint64_t ms) { latency_ms += (static_cast<double>(ms) - latency_ms) / 8; }
 };
@@ -45,12 +44,12 @@ struct Load {
 struct Instance {
   txn::SessionNumber session;
   std::uint32_t weight = 1;
-  std::uint32_t nth = 0;       // the index of this resource in what its session serves
-  std::uint64_t process = 0;   // a hash of its process' name
-  const Load* load = nullptr;  // its session's
+  std::uint32_t nth = 0;       // index of this resource in Session::resources
+  std::uint64_t process = 0;   // hash of the process name
+  const Load* load = nullptr;  // owned by the session
 };
-// In the order in which they came, except that the last one takes the place of one that leaves. Adding one
-// does not move the others in memory.
+// Instances in insertion order, except that the last one replaces a removed one. Insertion does not
+// invalidate references.
 using Instances = std::deque<Instance>;
 
 class Balancer {

@@ -5,7 +5,7 @@
 namespace vow::services {
 namespace {
 
-// Other bits than those that choose the bucket.
+// The shard and the bucket are selected by different hash bits.
 constexpr unsigned shard_shift = 40;
 
 }  // namespace
@@ -44,7 +44,7 @@ void UndeliveredTable::erase(Slot slot) {
   Shard& shard = shards_[(hash >> shard_shift) % shard_count];
   Slot* at = &bucket(shard, hash);
   while (*at != slot) {
-    VOW_CHECK(*at != no_slot, "slot {} holds a record that its index does not know", slot);
+    VOW_CHECK(*at != no_slot, "slot {} is missing from the index", slot);
     at = &(*this)[*at].next_in_bucket;
   }
   *at = record.next_in_bucket;
@@ -71,7 +71,7 @@ void UndeliveredTable::grow(Shard& shard) {
 Slot UndeliveredTable::take_free() {
   if (free_ == no_slot) {
     const std::size_t first = pages_.size() * page_records;
-    VOW_CHECK(first + page_records < no_slot, "{} records are more than slots can name", first);
+    VOW_CHECK(first + page_records < no_slot, "{} records exhaust the slot numbers", first);
     pages_.push_back(std::make_unique<Undelivered[]>(page_records));
     for (std::size_t i = page_records; i-- > 0;) {
       pages_.back()[i].next_in_bucket = free_;

@@ -1,8 +1,8 @@
-// What is to be delivered: one record for each branch or saga step that has yet to be told something and to confirm it.
+// The table of pending commands: one record for each branch or saga step with an unconfirmed command.
 //
-// Records stand in pages and never move; a slot names one until it is erased. They are found by a hash index
-// in many small shards, each of which grows by itself, so that no single call pays for millions. A record
-// costs about 130 bytes in all. The memory of a backlog is kept for the next one.
+// Records are stored in pages and never move, so a slot is valid until it is erased. The hash index has many
+// shards that grow independently, so no call rehashes millions of records. A record takes about 130 bytes in
+// total. Memory is reused and never released.
 #pragma once
 
 #include <array>
@@ -20,39 +20,39 @@ namespace vow::services {
 using Slot = std::uint32_t;
 inline constexpr Slot no_slot = ~Slot{0};
 
-// A record's neighbours in a list (intrusive_list.h).
+// Links of an intrusive list (intrusive_list.h).
 struct Links {
   Slot prev = no_slot;
   Slot next = no_slot;
 };
 
-// Where a record is, always in exactly one list (delivery.h shows how it moves).
+// The state of a record, which determines the list that contains it. See the diagram in delivery.h.
 enum class Place : std::uint8_t {
-  waiting,      // in its resource's queue: nobody can take it now
+  waiting,      // in its resource's queue, because no instance has capacity
   queued,       // in a session's queue
-  in_flight,    // handed to a session, which has not reported yet
-  backing_off,  // its last attempt failed; the next is at `when_ms`
+  in_flight,    // sent to a session, which has not reported yet
+  backing_off,  // the last attempt failed; the next is at `state_time_ms`
 };
 
 struct Undelivered {
   txn::Xid xid;
   WorkKey key;
-  std::uint64_t since_ms = 0;          // when it was instructed
-  std::uint64_t when_ms = 0;           // queued, in flight: since when; backing off: until when
-  std::unique_ptr<std::string> error;  // of the last attempt, if that failed
+  std::uint64_t since_ms = 0;          // time of enqueue
+  std::uint64_t when_ms = 0;           // queued or in flight: start time; backing off: end time
+  std::unique_ptr<std::string> error;  // set if the last attempt failed
   txn::Action action = txn::Action::commit;
   Place place = Place::waiting;
-  std::uint8_t failures = 0;  // attempts that failed, up to 255
-  bool moved = false;         // was given to another instance without delay; this happens only once
-  std::uint32_t voter = 0;    // the session that should have it; 0: any instance
-  std::uint32_t holder = 0;   // the session that has it or had it last; 0: none that still lives
+  std::uint8_t failures = 0;  // failed attempts, saturating at 255
+  bool moved = false;         // has used its one immediate reassignment
+  std::uint32_t voter = 0;    // preferred session, or 0 for any instance
+  std::uint32_t holder = 0;   // current or previous session; 0 if none or if it has ended
   std::uint32_t resource = 0;
-  std::uint32_t attempts = 0;  // how often it was handed out
+  std::uint32_t attempts = 0;  // number of dispatches
   Links at_place;
   Links by_age;
   Slot next_in_bucket = no_slot;
 };
-static_assert(sizeof(Undelivered) <= 120, "millions of them may wait for absent participants");
+static_assert(sizeof(Undelivered) <= 120, "an outage can leave millions of records pending");
 
 class UndeliveredTable {
  public:
@@ -63,11 +63,11 @@ class UndeliveredTable {
     return pages_[slot / page_records][slot % page_records];
   }
 
-  // no_slot if there is none.
+  // Returns no_slot if there is no such record.
   [[nodiscard]] Slot find(const txn::Xid& xid, const WorkKey& key) const;
   Slot add(const txn::Xid& xid, const WorkKey& key);
   void erase(Slot slot);
-  // `each` may erase the record it is given, and no other.
+  // Visits the transaction's records. `visit` may erase only the record that it receives.
   template <class Each>
   void for_each_of(const txn::Xid& xid, Each each) {
     const std::size_t hash = std::hash<txn::Xid>{}(xid);
@@ -77,7 +77,7 @@ class UndeliveredTable {
       at = next;
     }
   }
-  // In no particular order.
+  // Visits all records in unspecified order.
   template <class Each>
   void for_each(Each each) const {
     for (const Shard& shard : shards_) {
@@ -92,7 +92,7 @@ class UndeliveredTable {
   static constexpr std::size_t page_records = 1024;
   static constexpr std::size_t shard_count = 1024;
   struct Shard {
-    std::vector<Slot> buckets;  // a power of two of them
+    std::vector<Slot> buckets;  // the size is a power of two
     std::size_t size = 0;
   };
 
@@ -104,7 +104,7 @@ class UndeliveredTable {
   Slot take_free();
 
   std::vector<std::unique_ptr<Undelivered[]>> pages_;
-  Slot free_ = no_slot;  // the first of those linked by next_in_bucket
+  Slot free_ = no_slot;  // head of the free list, linked by next_in_bucket
   std::array<Shard, shard_count> shards_;
   std::size_t size_ = 0;
 };

@@ -1,4 +1,4 @@
-// The resources of a delivery: who serves each, and what it has outstanding.
+// The resources known to Delivery, with their instances and backlogs.
 #pragma once
 
 #include <algorithm>
@@ -18,14 +18,14 @@ struct Resource {
   std::string name;
   Instances instances;
   std::unique_ptr<Balancer> balancer;
-  PlaceList waiting;  // what no instance could take
-  AgeList all;        // its whole backlog, the oldest first
+  PlaceList waiting;  // commands for which no instance has capacity
+  AgeList all;        // all pending commands, oldest first
   std::size_t failing = 0;
   std::uint64_t done = 0;
-  // For people.
+  // For display only.
   double confirms_in_ms = 0;  // a moving average
   std::string last_error;
-  std::string lost_process;  // the last instance that left, if it fell silent
+  std::string lost_process;  // the last instance to leave, if its session expired
   std::uint64_t lost_at_ms = 0;
 
   void count_done(std::uint64_t took_ms) {
@@ -37,7 +37,7 @@ struct Resource {
   [[nodiscard]] bool is_unused() const { return instances.empty() && all.empty(); }
 };
 
-// Each resource has a number for as long as it is in use.
+// Maps resource names to numbers, which are stable while the resource is in use.
 class Resources {
  public:
   using Number = std::uint32_t;
@@ -65,8 +65,8 @@ class Resources {
     numbers_.emplace(name, number);
     return number;
   }
-  // People look for the resource that nobody serves any more. So a resource that was ever used is kept,
-  // unless there are many: resources that are named after pods come and go.
+  // An unused resource that has completed commands is kept for diagnostics, up to this many resources. The
+  // limit matters when resources are named after short-lived pods.
   static constexpr std::size_t unused_max = 1'000;
   void drop_if_unused(Number number) {
     const Resource& resource = *resources_[number];
@@ -75,7 +75,7 @@ class Resources {
     resources_[number].reset();
     free_.push_back(number);
   }
-  // By number.
+  // Visits the resources in order of their numbers.
   template <class Each>
   void for_each(Each each) const {
     for (const auto& resource : resources_) {

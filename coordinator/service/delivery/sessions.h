@@ -1,4 +1,4 @@
-// The sessions of a delivery, and when each has to be looked at again.
+// The sessions of Delivery and their timers.
 #pragma once
 
 #include <algorithm>
@@ -17,7 +17,7 @@
 
 namespace vow::services {
 
-// The caller's name for a poll that is to be answered.
+// Caller-assigned ID of a poll.
 using PollToken = vow::Number<struct PollTokenKind>;
 
 struct HeldPoll {
@@ -28,7 +28,7 @@ struct HeldPoll {
 
 struct ServedResource {
   Resources::Number resource = 0;
-  std::uint32_t at = 0;  // the index of the session's instance among the resource's
+  std::uint32_t at = 0;  // index in Resource::instances
 };
 
 struct Session {
@@ -37,19 +37,19 @@ struct Session {
   txn::SessionNumber number;
   std::string process;
   std::uint64_t owner = 0;
-  std::vector<ServedResource> serves;  // by resource
+  std::vector<ServedResource> serves;  // sorted by resource
   Load load;
   PlaceList queue;
-  PlaceList in_flight;  // in the order in which they were handed out
+  PlaceList in_flight;  // in dispatch order
   std::optional<HeldPoll> poll;
-  std::uint64_t last_sign_ms = 0;  // of life
+  std::uint64_t last_sign_ms = 0;
   std::uint64_t over = 0;          // the connection of the last poll
   bool is_cut_off = false;         // that connection has closed
   std::uint64_t wakes_at_ms = never;
-  bool is_ready = false;  // is among those that may get an answer
-  bool is_freed = false;  // is among those that may take more
+  bool is_ready = false;  // is in Delivery::ready_
+  bool is_freed = false;  // is in DeliveryState::freed_
 
-  // Null if it does not serve it.
+  // Returns null if the session does not serve the resource.
   [[nodiscard]] const ServedResource* served(Resources::Number resource) const {
     const auto at = std::lower_bound(
         serves.begin(), serves.end(), resource,
@@ -66,7 +66,7 @@ class Sessions {
     at->second.number = number;
     return at->second;
   }
-  // Null if there is none.
+  // Returns null if the session does not exist.
   [[nodiscard]] Session* find(txn::SessionNumber number) {
     const auto at = sessions_.find(number);
     return at == sessions_.end() ? nullptr : &at->second;
@@ -78,17 +78,17 @@ class Sessions {
   [[nodiscard]] bool has(txn::SessionNumber number) const { return sessions_.contains(number); }
   void erase(txn::SessionNumber number) { sessions_.erase(number); }
   [[nodiscard]] std::size_t size() const { return sessions_.size(); }
-  // In no particular order.
+  // Returns the sessions in unspecified order.
   [[nodiscard]] const std::unordered_map<txn::SessionNumber, Session>& all() const { return sessions_; }
 
-  // The session is to be looked at no later than this. An earlier request may still wake it before: only the
-  // earliest time counts, and whoever is woken asks again.
+  // Arms the session's timer unless it is set to an earlier time. Only the earliest time is kept, so the
+  // handler must arm the timer again.
   void wake(Session& session, std::uint64_t at_ms) {
     if (at_ms >= session.wakes_at_ms) return;
     session.wakes_at_ms = at_ms;
     wakes_.push({at_ms, session.number});
   }
-  // A session whose time has come; null if there is none.
+  // Returns a session whose timer has expired, or null.
   [[nodiscard]] Session* next_awake(std::uint64_t now_ms) {
     while (!wakes_.empty() && wakes_.top().first <= now_ms) {
       const auto [at_ms, number] = wakes_.top();

@@ -1,8 +1,6 @@
-// Records that back off, by the moment at which they are due. Adding one, taking one out and the passing of
-// time while nothing is due cost the same however many there are.
-//
-// A step of the wheel holds the records that are due within it. Steps are used again in each round, so a step
-// may also hold records of a later round. Those stay.
+// A hashed timer wheel for records that are backing off. Insertion, removal and idle ticks take constant
+// time. Buckets are reused on each revolution, so a bucket may also contain records that expire in a later
+// one.
 #pragma once
 
 #include <algorithm>
@@ -17,11 +15,11 @@ class BackoffWheel {
  public:
   static constexpr std::uint64_t step_ms = 16;
 
-  // Records are added for at most this long. A round is twice as long, so that a caller that lags behind
-  // seldom meets records of the next round.
+  // `max_delay_ms` bounds the delay of a record. A revolution is twice as long, so that a lagging caller
+  // rarely scans records of the next revolution.
   explicit BackoffWheel(std::uint64_t longest_ms) : steps_(2 * (longest_ms / step_ms) + 2) {}
 
-  // Due at its when_ms, or up to a step later.
+  // Schedules the record for its state_time_ms. It may expire up to one bucket late.
   void add(UndeliveredTable& table, Slot slot) {
     step_of(table[slot].when_ms).push_back(table, slot);
     ++size_;
@@ -30,12 +28,12 @@ class BackoffWheel {
     step_of(table[slot].when_ms).erase(table, slot);
     --size_;
   }
-  // Takes out each record that is due and hands it to `due`, which may add others, and returns whether to go
-  // on. What is left then is due at the next call.
+  // Removes each expired record and passes it to `on_expired`, which may add records. If the callback returns
+  // false, the remaining records are left for the next call.
   template <class Due>
   void advance(UndeliveredTable& table, std::uint64_t now_ms, Due due) {
     const std::uint64_t until = now_ms / step_ms;
-    // After a long pause each step is looked at once.
+    // After a long gap, scan each bucket only once.
     if (until >= steps_.size()) passed_ = std::max(passed_, until - steps_.size());
     for (; passed_ < until; ++passed_) {
       PlaceList& step = steps_[(passed_ + 1) % steps_.size()];
@@ -57,7 +55,7 @@ class BackoffWheel {
   }
 
   std::vector<PlaceList> steps_;
-  std::uint64_t passed_ = 0;  // the last step that was looked at
+  std::uint64_t passed_ = 0;  // the last bucket scanned
   std::size_t size_ = 0;
 };
 

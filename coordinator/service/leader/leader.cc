@@ -12,8 +12,8 @@ Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Rand
       admin_(context_, transactions_, sagas_) {}
 
 void Leader::applied(const machine::Command& command, machine::Effect effect) {
-  // A transaction that is being rolled back has no decision, so this record has no effect on the replicated
-  // state. It ends the branch all the same.
+  // A transaction that is rolling back has no decision, so a ForceBranch record leaves the replicated state
+  // unchanged. It must finish the branch regardless of `effect`.
   if (const auto* force = std::get_if<txn::Force>(&command)) transactions_.forced(*force);
   if (const auto* done = std::get_if<sagas::StepDone>(&command)) sagas_.applied(*done);
   if (const auto* undone = std::get_if<sagas::StepUndone>(&command)) sagas_.applied(*undone);
@@ -35,7 +35,7 @@ void Leader::applied(const machine::Command& command, machine::Effect effect) {
 bool Leader::pump() {
   transactions_.resume_some();
   sagas_.resume_some();
-  // Instructions go out before confirmations come in. These may lead to new output, and so to another round.
+  // Enqueue commands before collecting confirmations. Confirmations may produce more output, hence the loop.
   do {
     for (const txn::Xid& xid : transactions_.carry_out()) sagas_.committed(xid);
     sagas_.carry_out();

@@ -1,7 +1,7 @@
 // Owns the services that exist only while this node is the leader, and drives them. It is created once the first
 // entry of the term is applied, and destroyed when leadership ends.
 //
-//   request ──▶ service ──▶ record ──▶ log ──▶ applied() ──▶ service ──▶ response
+//   request ──▶ service ──▶ record ──▶ log ──▶ on_applied() ──▶ service ──▶ response
 //                  └──▶ command ──▶ Delivery ──▶ participant's report ──▶ service
 //
 // The leader is deterministic: its owner provides the time and the randomness.
@@ -20,23 +20,22 @@ struct LeaderOptions {
   DeliveryOptions delivery;
   LockOptions locks;
   std::size_t sessions_max = 10'000;
-  // For sagas' steps by HTTP; null: there is nobody who sends them. It outlives the leader.
+  // Client for HTTP saga steps, or null if they are unsupported. Must outlive the leader.
   StepCaller* step_caller = nullptr;
-  std::size_t requests_at_once_max = 1'000;  // such steps, to one host
+  std::size_t requests_at_once_max = 1'000;  // HTTP steps per host
 };
 
 class Leader {
  public:
   Leader(const LeaderOptions& options, Term term, NodeContext& local, Random random);
 
-  // --- time
   void now(txn::Moment now) {
     context_.now(now);
     transactions_.time_passed();
   }
   void tick();
   [[nodiscard]] std::uint64_t clock_ms() const { return context_.clock_ms(); }
-  // The clock is too far off the wall clock, so another node should lead.
+  // Returns true if the term clock is so far from the wall clock that leadership should be transferred.
   [[nodiscard]] bool clock_is_off() const { return context_.clock_is_off(); }
 
   [[nodiscard]] SessionService& sessions() { return sessions_; }
@@ -49,22 +48,22 @@ class Leader {
   [[nodiscard]] const LockService& locks() const { return locks_; }
   [[nodiscard]] const Deadlocks& deadlocks() const { return sessions_.deadlocks(); }
 
-  // Called for the applied commands of every term. `effect` is what the command did.
+  // Handles an applied command of any term.
   void applied(const machine::Command& command, machine::Effect effect);
 
-  // Carries out what the calls above have led to. True if something was sent to be replicated.
+  // Processes the output of the services. Returns true if a record was proposed.
   bool pump();
-  // There is more to do than one turn allows, so another turn should follow soon.
+  // Returns true if work remains for another loop iteration.
   [[nodiscard]] bool has_more() const {
     return transactions_.is_resuming() || sagas_.is_resuming() || delivery().has_more();
   }
-  // The node no longer leads: tells everyone who waits.
+  // Completes all waiting calls when leadership is lost.
   void end();
 
   [[nodiscard]] Term term() const { return context_.term; }
   [[nodiscard]] const LeaderContext& context() const { return context_; }
   [[nodiscard]] const Delivery& delivery() const { return context_.delivery; }
-  // The limits that concern all clients.
+  // Returns the usage of the limits that apply across all clients.
   [[nodiscard]] std::vector<Limit> limits() const;
   void check_invariants() const;
 

@@ -85,20 +85,21 @@ void LockService::finished(const txn::Xid& xid) {
 
 void LockService::look_at(const locks::Entry& entry) {
   if (entry.transaction) {
-    // No event says that a transaction ended with an earlier leader, or at its deadline without ever having voted.
+    // Polling is needed because no event is raised for a transaction that finished under an earlier leader,
+    // or that expired without a vote.
     const txn::Answer answer = transactions_.look(*entry.transaction);
     const bool has_ended =
         answer.verdict == txn::Verdict::committed || answer.verdict == txn::Verdict::rolled_back ||
         answer.verdict == txn::Verdict::nothing_to_commit || answer.verdict == txn::Verdict::forgotten;
     if (has_ended && (answer.unfinished == 0 || VOW_INJECTED_BUG(lock_released_at_decision)))
       release(entry.request);
-    // Its process is gone, so others need not wait for its deadline.
+    // The lease has ended, so do not make other requests wait for the transaction's deadline.
     if (answer.verdict == txn::Verdict::open && all().find(entry.request.lease) == nullptr)
       transactions_.rollback(
-          {.xid = *entry.transaction, .why = "it held a lock, and the lease of its process ended"},
+          {.xid = *entry.transaction, .why = "the lease of its lock expired or was closed"},
           [](const txn::Answer&) {});
   } else if (!entry.revoked.empty()) {
-    // Every renewal since then has told the holder, and all earlier ones have run out by now.
+    // After one TTL, either a renewal has notified the holder of the revocation, or the lease has expired.
     const std::uint64_t since_ms =
         revoked_at_ms_.try_emplace(entry.request, leader_.monotonic_ms()).first->second;
     const locks::Lease* const lease = all().find(entry.request.lease);
@@ -128,7 +129,7 @@ void LockService::end() {
   due_.clear();
   for (const auto& [request, waiter] : std::exchange(waiters_, {}))
     waiter.done(reject(Code::not_ready,
-                       "this node no longer leads: ask again, the request keeps its place in the queue"));
+                       "leadership was lost; retry the request, which keeps its position in the queue"));
 }
 
 }  // namespace vow::services

@@ -1,5 +1,5 @@
-// What clients and operators ask about named locks. Whatever changes a lock is a record, and is answered with what that
-// record did. Renewals write nothing.
+// Handles lock and lease requests. Every change is replicated as a record, whose effect determines the
+// response. Renewals write nothing to the log.
 #include "coordinator/service/lock/lock_service.h"
 
 #include <utility>
@@ -16,7 +16,7 @@ constexpr std::size_t holding_max = 32;
 Failure<Problem> no_lease(locks::LeaseId lease) {
   return reject(
       Code::not_found,
-      fmt::format("lease {} has expired, was closed or never existed, so its locks are lost: open another",
+      fmt::format("lease {} has expired, was closed or never existed, so its locks are lost; open a new lease",
                   lease.value()));
 }
 
@@ -64,9 +64,9 @@ void LockService::record(locks::Record record, Done<Answer> done, Then then) {
         if (result.outcome == node::Outcome::done && is_leading)
           return then(leader_.machine.lock_effect(), done);
         if (result.refusal == raft::Refusal::overloaded)
-          return done(reject(Code::overloaded, "too many changes wait to be replicated: try again later"));
+          return done(reject(Code::overloaded, "too many proposals are pending; retry later"));
         done(reject(result.refusal ? Code::not_ready : Code::unknown,
-                    "the leader is changing: send the same request again"));
+                    "leadership is changing; retry the same request"));
       });
 }
 
@@ -78,7 +78,7 @@ void LockService::open_lease(const wire::OpenLease& request, Done<wire::Lease> d
     leader_.count_refusal("locks.leases_max");
     return done(
         reject(Code::overloaded,
-               fmt::format("{} leases are open, as many as this node allows (locks.leases_max)", used)));
+               fmt::format("too many leases: {} are open (locks.leases_max)", used)));
   }
   record(std::move(open), std::move(done), [this](const locks::Effect& effect, auto& answer) {
     answer(lease_answer(*all().find(effect.opened), all()));
@@ -89,7 +89,7 @@ void LockService::renew_lease(const wire::OfLease& request, Done<wire::Lease> do
   auto confirmed = [this, id = lease_in(request), alive = leader_.lifetime(),
                     done = std::move(done)](std::optional<raft::Refusal> refused) {
     if (refused || alive.expired())
-      return done(reject(Code::not_ready, "no majority has confirmed that this node still leads: ask again"));
+      return done(reject(Code::not_ready, "cannot confirm leadership with a majority; retry the request"));
     const locks::Lease* const lease = all().find(id);
     if (lease == nullptr || !leases_.renew(*lease, leader_.monotonic_ms())) return done(no_lease(id));
     done(lease_answer(*lease, all()));
@@ -121,7 +121,7 @@ void LockService::acquire_lock(const wire::AcquireLock& request, Done<wire::Lock
   if (acquire.transaction && !transactions_.is_open(*acquire.transaction))
     return done(lock_answer(wire::LockState::transaction_not_open));
 
-  // A lease may have as many as are left for the others.
+  // Fair share: a lease may have at most as many requests as remain free for other leases.
   const locks::LeaseId lease = acquire.request.lease;
   const std::size_t own =
       all().count_of(lease) + (proposed_.requests_of.contains(lease) ? proposed_.requests_of[lease] : 0);
@@ -129,8 +129,8 @@ void LockService::acquire_lock(const wire::AcquireLock& request, Done<wire::Lock
   if (own + used >= options_.requests_max) {
     leader_.count_refusal("locks.requests_max");
     return done(reject(Code::overloaded,
-                       fmt::format("{} locks are held or waited for, {} of them under this lease, which "
-                                   "leaves it no more room (locks.requests_max)",
+                       fmt::format("too many lock requests: {} are held or waiting, "
+                                   "{} of them under this lease (locks.requests_max)",
                                    used, own)));
   }
   record(acquire, std::move(done), [this, acquire, wait_ms](const locks::Effect& effect, auto& answer) {
@@ -155,7 +155,7 @@ void LockService::answer_acquire(const locks::Acquire& acquire, const locks::Eff
     return done(reject(
         Code::invalid,
         fmt::format(
-            "number {} of this lease is another request, for {}: give each request a number of its own",
+            "request number {} of this lease is already in use for {}; use a unique number for each request",
             acquire.request.number, quoted(first->name))));
   await(acquire.request, wait_ms, std::move(done));
 }
@@ -168,13 +168,13 @@ void LockService::release_lock(const wire::ReleaseLock& request, Done<wire::Done
 void LockService::revoke_lock(const wire::RevokeLock& request, Done<wire::Done> done) {
   const locks::Entry* const holder = all().holder_of(request.name);
   if (holder == nullptr)
-    return done(reject(Code::not_found, fmt::format("nobody holds the lock {}", quoted(request.name))));
+    return done(reject(Code::not_found, fmt::format("lock {} is not held", quoted(request.name))));
   const std::uint64_t token = request.token == 0 ? holder->token : static_cast<std::uint64_t>(request.token);
   const std::string otherwise =
       holder->transaction && holder->token == token
-          ? fmt::format("a transaction holds {} until it has ended: `vow tx show {}` says what it waits for",
+          ? fmt::format("lock {} is held by a transaction until it finishes; see `vow tx show {}`",
                         quoted(request.name), to_string(*holder->transaction))
-          : fmt::format("{} is not held under token {} any more: look at it again", quoted(request.name),
+          : fmt::format("lock {} is no longer held with token {}; check its current holder", quoted(request.name),
                         token);
   record(locks::Revoke{request.name, token, fmt::format("{}: {}", request.who, request.why)}, std::move(done),
          [otherwise](const locks::Effect& effect, auto& answer) {

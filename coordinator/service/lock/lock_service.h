@@ -16,7 +16,7 @@
 namespace vow::services {
 
 struct LockOptions {
-  std::size_t requests_max = 100'000;  // that hold a lock or wait for one
+  std::size_t requests_max = 100'000;  // held or waiting
   std::size_t leases_max = 10'000;
 };
 
@@ -33,7 +33,7 @@ class LockService final : public LockApi {
   void revoke_lock(const wire::RevokeLock& request, Done<wire::Done> done) override;
 
   void applied(const locks::Record& record, const locks::Effect& effect);
-  // The transaction has ended, and so have all of its branches.
+  // Releases the locks of a transaction whose branches have all finished.
   void finished(const txn::Xid& xid);
   void tick();
   void end();
@@ -41,7 +41,7 @@ class LockService final : public LockApi {
   struct Counters {
     std::uint64_t granted = 0;
     std::uint64_t deadlocks = 0;
-    std::uint64_t expired = 0;  // leases that still had locks or requests
+    std::uint64_t expired = 0;  // leases that expired with held or waiting requests
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
   [[nodiscard]] const RecentDeadlocks& deadlocks() const { return deadlocks_; }
@@ -54,7 +54,7 @@ class LockService final : public LockApi {
 
   [[nodiscard]] const locks::Locks& all() const { return leader_.machine.locks(); }
   [[nodiscard]] wire::LockAnswer answer_to(const locks::Request& request) const;
-  // Replicates the record, then calls `then` with its effect and `done`. Reports a failure to `done` directly.
+  // Replicates the record, then calls `on_applied` with its effect and `done`. Reports a failure to `done` directly.
   template <class Answer, class Then>
   void record(locks::Record record, Done<Answer> done, Then then);
   void answer_acquire(const locks::Acquire& acquire, const locks::Effect& effect, std::uint32_t wait_ms,
@@ -70,10 +70,10 @@ class LockService final : public LockApi {
   TxnService& transactions_;
   locks::Leases leases_;
   std::map<locks::Request, Waiter> waiters_;
-  std::set<std::pair<std::uint64_t, locks::Request>> due_;  // of the waiters
-  std::map<locks::Request, std::uint64_t> revoked_at_ms_;   // when this leader first saw that
-  std::set<locks::Request> releasing_;                      // their records are on their way
-  std::size_t next_slot_ = 0;                               // each tick looks at some entries, from here on
+  std::set<std::pair<std::uint64_t, locks::Request>> due_;  // waiters by deadline
+  std::map<locks::Request, std::uint64_t> revoked_at_ms_;   // when this leader first saw the revocation
+  std::set<locks::Request> releasing_;                      // release proposed but not yet applied
+  std::size_t next_slot_ = 0;                               // cursor of the incremental scan in tick()
   // Leases and requests that are proposed but not yet applied. They count against the limits too.
   struct {
     std::size_t leases = 0;
@@ -84,7 +84,7 @@ class LockService final : public LockApi {
   RecentDeadlocks deadlocks_;
 };
 
-// A holder or a waiter, for people.
+// Formats a holder or waiter for display.
 [[nodiscard]] wire::LockRequestShown shown(const locks::Entry& entry, const locks::Locks& among);
 
 }  // namespace vow::services

@@ -1,4 +1,4 @@
-// Sagas whose steps a program adds as it goes, and everybody who waits for a saga.
+// Dynamic sagas, whose steps an application adds at run time, and calls that wait for a saga.
 #include <algorithm>
 #include <utility>
 
@@ -12,7 +12,7 @@
 namespace vow::services {
 namespace {
 
-// `step`: which one the question is about.
+// Builds the saga's status. Includes the output of `step` if that step has completed.
 SagaStands stands(const sagas::Saga& saga, std::optional<std::size_t> step) {
   SagaStands is;
   is.state = name(saga.state());
@@ -22,7 +22,7 @@ SagaStands stands(const sagas::Saga& saga, std::optional<std::size_t> step) {
   return is;
 }
 
-// What is wrong with a step that is to be added; empty: nothing. Fills in who undoes it.
+// Validates a new step and fills in its default compensation. Returns the error, or an empty string.
 std::string wrong_with(sagas::Step& step, const sagas::Saga& saga) {
   sagas::Definition alone;
   alone.name = saga.definition().name;
@@ -32,10 +32,10 @@ std::string wrong_with(sagas::Step& step, const sagas::Saga& saga) {
   const auto& steps = saga.definition().steps;
   const auto is_named_so = [&](const sagas::Step& each) { return each.name == step.name; };
   if (std::any_of(steps.begin(), steps.end(), is_named_so))
-    return fmt::format("two steps are called {}", quoted(step.name));
-  if (steps.size() == sagas::steps_max) return fmt::format("a saga has {} steps at most", sagas::steps_max);
+    return fmt::format("duplicate step name {}", quoted(step.name));
+  if (steps.size() == sagas::steps_max) return fmt::format("a saga can have at most {} steps", sagas::steps_max);
   if (saga.bytes() + step.input.size() > sagas::list_bytes_max)
-    return fmt::format("with this step the saga would have more than {} bytes: pass large data by reference",
+    return fmt::format("this step would make the saga larger than {} bytes; pass large data by reference",
                        sagas::list_bytes_max);
   return {};
 }
@@ -52,11 +52,11 @@ void SagaService::add_step(sagas::AddStep added, std::uint32_t wait_ms, SagaStan
                 .done = std::move(done)};
   const sagas::SagaId id = added.saga;
   if (saga.definition().owner == 0)
-    return waiter.done(reject(Code::invalid, fmt::format("saga {} has all of its steps", to_string(id))));
+    return waiter.done(reject(Code::invalid, fmt::format("saga {} has a fixed list of steps", to_string(id))));
   if (added.place > steps.size() ||
       (added.place < steps.size() && steps[added.place].name != added.step.name))
     return waiter.done(reject(
-        Code::invalid, fmt::format("saga {} has {} steps, and none of them is {} at place {}", to_string(id),
+        Code::invalid, fmt::format("saga {} has {} steps, and step {} does not match index {}", to_string(id),
                                    steps.size(), quoted(added.step.name), added.place)));
   if (added.place == steps.size() && saga.is_open()) {
     if (std::string wrong = wrong_with(added.step, saga); !wrong.empty())
@@ -64,12 +64,12 @@ void SagaService::add_step(sagas::AddStep added, std::uint32_t wait_ms, SagaStan
     if (transactions_.room_for_sagas().is_full(leader_.machine.sagas())) {
       leader_.count_refusal("sagas.bytes_max");
       return waiter.done(
-          reject(Code::overloaded, "sagas take all the room that there is for them (sagas.bytes_max)"));
+          reject(Code::overloaded, "running sagas have reached their size limit (sagas.bytes_max)"));
     }
     leader_.propose(machine::Command(std::move(added)));
   } else if (added.place == steps.size() && saga.state() == sagas::State::running) {
     return waiter.done(
-        reject(Code::invalid, fmt::format("saga {} is complete, and takes no further step", to_string(id))));
+        reject(Code::invalid, fmt::format("saga {} is closed and accepts no more steps", to_string(id))));
   }
   wait(id, std::move(waiter));
 }
@@ -77,7 +77,7 @@ void SagaService::add_step(sagas::AddStep added, std::uint32_t wait_ms, SagaStan
 void SagaService::end_saga(const sagas::SagaId& id, std::optional<std::string> undo, SagaStandsDone done) {
   if (!is_running(id)) return done(status_of_absent(id));
   if (undo) {
-    // Once its pivot may have begun, nothing is undone.
+    // A saga cannot be aborted once its pivot may have started.
     if (!leader_.machine.sagas().find(id)->may_turn_back())
       return done(stands(*leader_.machine.sagas().find(id), {}));
     give_up(id, *std::move(undo));
@@ -91,7 +91,7 @@ void SagaService::end_saga(const sagas::SagaId& id, std::optional<std::string> u
 
 void SagaService::give_up(const sagas::SagaId& id, std::string why) {
   if (attempts_.has(id)) return attempts_.give_up(id, std::move(why));
-  // It may not begin yet, or this leader has not come to it.
+  // The scheduler does not have the saga yet: it cannot start, or this leader has not resumed it.
   leader_.propose(
       machine::Command(sagas::TurnBack{id, {.refused = {}, .text = std::move(why)}, leader_.term}));
 }
@@ -136,7 +136,7 @@ void SagaService::tell_waiters(const sagas::SagaId& id, const sagas::Saga& saga)
 void SagaService::end() {
   for (const auto& [id, waiters] : std::exchange(waiters_, {})) {
     for (const Waiter& each : waiters)
-      each.done(reject(Code::not_ready, "this node no longer leads: ask again"));
+      each.done(reject(Code::not_ready, "leadership was lost; retry the request"));
   }
 }
 
@@ -157,12 +157,12 @@ void SagaService::look_at_owner(const sagas::SagaId& id) {
   }
 }
 
-// A new leader gives each process its full time to come back.
+// Aborts the sagas of owners without a session. A new leader restarts each owner's timeout.
 void SagaService::look_at_owners() {
   for (auto& [number, owner] : owners_) {
     if (leader_.delivery.has_owner(number)) owner.seen_ms = leader_.monotonic_ms();
     if (leader_.monotonic_ms() < owner.seen_ms + ownerless_ms_max) continue;
-    for (const sagas::SagaId& each : owner.sagas) give_up(each, "the process that ran it is gone");
+    for (const sagas::SagaId& each : owner.sagas) give_up(each, "the process that owned the saga disconnected");
   }
 }
 
@@ -188,15 +188,15 @@ Result<SagaStands, Problem> SagaService::status_of_absent(const sagas::SagaId& i
   if (verdict == txn::Verdict::committed || verdict == txn::Verdict::forgotten)
     return reject(
         Code::unknown,
-        fmt::format("saga {} has ended, and how is not known here any more: `vow saga show {}` asks "
+        fmt::format("saga {} has finished and its outcome is no longer in memory; `vow saga show {}` searches "
                     "the history",
                     saga, saga));
   if (verdict != txn::Verdict::rolled_back && verdict != txn::Verdict::not_ours &&
       verdict != txn::Verdict::nothing_to_commit)
     return reject(Code::not_ready,
-                  fmt::format("saga {} begins with a transaction that is not decided yet: ask again", saga));
+                  fmt::format("the transaction that starts saga {} is not decided yet; retry later", saga));
   return reject(Code::not_found,
-                fmt::format("saga {} never began, since its transaction was not committed", saga));
+                fmt::format("saga {} never started because its transaction did not commit", saga));
 }
 
 wire::Sagas SagaService::running(const wire::Sagas& among) const {

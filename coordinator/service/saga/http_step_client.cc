@@ -10,7 +10,7 @@ sagas::Answer answer_of(int status, std::string body) {
   using Kind = sagas::Answer::Kind;
   if (status == 202 || status == 425) return {Kind::not_yet, {}};
   if (status >= 200 && status < 300) return {Kind::done, std::move(body)};
-  // {"why": "sold out"}, or plain text.
+  // The body is a JSON object with the reason, or plain text.
   const auto json = json::parse_value(body);
   if (json && json->type() == typeid(json::Object)) {
     const auto why = json->extract<json::Object>()->get("why");

@@ -1,4 +1,4 @@
-// Who sends the steps of sagas to services by HTTP: services without the SDK.
+// Interface for sending saga steps as HTTP requests, to services that do not use the SDK.
 #pragma once
 
 #include <functional>
@@ -19,11 +19,11 @@ struct StepRequest {
 class StepCaller {
  public:
   virtual ~StepCaller() = default;
-  // Called on the loop. So is `done`, once: with what the service has answered, or when the time for that is up.
+  // Sends the request. Calls `done` exactly once, with the response or on timeout. Both run on the loop.
   virtual void call(StepRequest request, std::function<void(sagas::Answer)> done) = 0;
 };
 
-// What a response means. `status` is that of HTTP.
+// Maps an HTTP response to the result of an attempt.
 [[nodiscard]] sagas::Answer answer_of(int status, std::string body);
 
 }  // namespace vow::services

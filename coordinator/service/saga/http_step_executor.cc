@@ -8,7 +8,7 @@ namespace vow::services {
 
 void HttpStepExecutor::start(const sagas::Attempt& attempt, const sagas::Step& step) {
   if (options_.caller == nullptr)
-    return on_result_(attempt, {sagas::Answer::Kind::error, "this coordinator sends no requests by HTTP"});
+    return on_result_(attempt, {sagas::Answer::Kind::error, "HTTP steps are not enabled on this coordinator"});
   const std::string host(sagas::service_of(attempt.task.compensates ? *step.compensate : step.call));
   waiting_[{attempt.saga, attempt.task}] = attempt.nth;
   hosts_[host].waiting.push_back(attempt);
@@ -34,7 +34,8 @@ void HttpStepExecutor::request(const sagas::Attempt& attempt, const std::string&
   if (!input) return reject_input(attempt, input.error());
   const sagas::Step& step = saga.definition().steps[attempt.task.step];
   const std::string id = to_string(attempt.saga);
-  // The same for each repetition. A refusal that may not be ends what the service knows under its key.
+  // Retries reuse the key. After a refusal that is not allowed, the key changes, so that the service does not
+  // replay the refusal.
   std::string key = fmt::format("{}/{}{}", id, step.name, attempt.task.compensates ? "/undo" : "");
   if (attempt.refusals > 0) key += fmt::format("/{}", attempt.refusals);
   StepRequest request{.call = attempt.task.compensates ? *step.compensate : step.call,

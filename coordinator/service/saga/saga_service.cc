@@ -6,7 +6,7 @@
 namespace vow::services {
 namespace {
 
-// How many sagas a new leader takes up in one turn.
+// Number of sagas that a new leader resumes in one loop iteration.
 constexpr std::size_t resumed_at_once = 200;
 
 }  // namespace
@@ -63,7 +63,7 @@ void SagaService::applied(const sagas::Record& record) {
   const auto before = attempts_.at_work(id);
   attempts_.applied(record, leader_.clock_ms());
   const auto now = attempts_.at_work(id);
-  // What an operator or an earlier leader has settled meanwhile is nobody's work any more.
+  // Cancel attempts that an operator or a record of an earlier leader has made obsolete.
   for (const auto& each : before) {
     const auto is_it = [&](const auto& other) {
       return other.attempt.task == each.attempt.task && other.attempt.awaits == each.attempt.awaits;
@@ -77,7 +77,7 @@ void SagaService::applied(const sagas::Record& record) {
 }
 
 bool SagaService::call_back(const sagas::Attempt& attempt) {
-  // The saga may have ended, so its definition cannot tell the route.
+  // The saga may have finished, so its definition is not available to select the executor.
   return http_executor_.cancel(attempt) || session_executor_.cancel(attempt);
 }
 
@@ -101,7 +101,7 @@ void SagaService::answered(const sagas::Attempt& attempt, sagas::Answer answer) 
 void SagaService::propose(sagas::Record record) {
   std::visit(
       [&](auto& each) {
-        // The others are part of a decision.
+        // The other record types are embedded in a decision.
         if constexpr (std::is_constructible_v<machine::Command, decltype(std::move(each))>)
           leader_.propose(machine::Command(std::move(each)));
       },
@@ -111,7 +111,7 @@ void SagaService::propose(sagas::Record record) {
 void SagaService::carry_out() {
   auto [attempts, records] = attempts_.take_output();
   for (sagas::Record& each : records) propose(std::move(each));
-  // The saga may have gone on since they were planned.
+  // The saga may have changed since these attempts were scheduled.
   for (const sagas::Attempt& planned : attempts) {
     for (const auto& each : attempts_.at_work(planned.saga)) {
       if (each.attempt.task != planned.task) continue;

@@ -23,7 +23,7 @@ namespace vow::services {
 
 class SagaService final : public SagaApi {
  public:
-  // How long a program's process may be without a session until its sagas turn back.
+  // How long the owner of a dynamic saga may be without a session before the saga is aborted.
   static constexpr std::uint64_t ownerless_ms_max = 10'000;
   // `leader` and `transactions` must outlive this object.
   SagaService(LeaderContext& leader, TxnService& transactions, HttpStepOptions http, Random random);
@@ -35,20 +35,20 @@ class SagaService final : public SagaApi {
   void end_saga(const sagas::SagaId& saga, std::optional<std::string> undo, SagaStandsDone done) override;
   void await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStandsDone done) override;
 
-  // To be called for each record about a saga, whatever it has changed.
+  // Must be called for every applied saga record, even if it had no effect.
   void applied(const sagas::Record& record);
-  // All who take part in the transaction have committed it.
+  // Handles a transaction that all participants have committed.
   void committed(const txn::Xid& xid);
   [[nodiscard]] SessionStepExecutor& session_executor() { return session_executor_; }
 
   void tick();
-  // Takes up some of the sagas that earlier leaders have left.
+  // Resumes a batch of the sagas from earlier terms.
   void resume_some();
   [[nodiscard]] bool is_resuming() const { return resume_slot_ < leader_.machine.sagas().slots(); }
   void carry_out();
   [[nodiscard]] bool has_output() const { return attempts_.has_output(); }
 
-  // The node no longer leads: tells everyone who waits.
+  // Completes all waiting calls when leadership is lost.
   void end();
 
   [[nodiscard]] bool retry(const sagas::SagaId& saga) { return attempts_.retry(saga, leader_.clock_ms()); }
@@ -58,19 +58,20 @@ class SagaService final : public SagaApi {
   [[nodiscard]] const TxnService& transactions() const { return transactions_; }
 
  private:
-  // Its steps may need what its transaction has written, and databases show that only once they have committed it.
+  // Returns true once all branches of the saga's transaction have committed, because its steps may read that
+  // transaction's writes.
   [[nodiscard]] bool may_begin(const sagas::SagaId& saga);
   void propose(sagas::Record record);
   void answered(const sagas::Attempt& attempt, sagas::Answer answer);
-  // Keeps it from leaving, if that is possible still.
+  // Withdraws the attempt. Returns false if it has already been sent.
   [[nodiscard]] bool call_back(const sagas::Attempt& attempt);
   void send(const sagas::Attempt& attempt);
-  // Its transaction is committed.
+  // Completes a transactional step once all branches of its committed transaction have finished.
   void await_databases(const sagas::Attempt& attempt);
   void confirmed(const sagas::Attempt& attempt);
   [[nodiscard]] StepExecutor& executor_for(const sagas::Step& step);
 
-  // Somebody who waits for a saga.
+  // A call that waits for a saga.
   struct Waiter {
     enum class Until : std::uint8_t { step_is_done, will_not_go_on, has_ended };
     Until until = Until::has_ended;
@@ -84,11 +85,11 @@ class SagaService final : public SagaApi {
   // Returns the response for a saga that has ended or has not begun. `step` selects the output to include.
   [[nodiscard]] Result<SagaStands, Problem> status_of_absent(const sagas::SagaId& saga,
                                                              std::optional<std::size_t> step = {});
-  // It is to turn back, if it still may.
+  // Aborts the saga if that is still possible.
   void give_up(const sagas::SagaId& saga, std::string why);
   void wait(const sagas::SagaId& saga, Waiter waiter);
   void tell_waiters(const sagas::SagaId& id, const sagas::Saga& saga);
-  // Notes whether its program may still add steps.
+  // Tracks the saga under its owner while steps can still be added.
   void look_at_owner(const sagas::SagaId& saga);
   void look_at_owners();
 
@@ -98,13 +99,13 @@ class SagaService final : public SagaApi {
   SessionStepExecutor session_executor_;
   HttpStepExecutor http_executor_;
   std::size_t resume_slot_ = 0;
-  std::set<sagas::SagaId> early_;  // those that may not begin yet
+  std::set<sagas::SagaId> early_;  // sagas that wait for their transaction to finish
   std::map<txn::Xid, std::vector<sagas::Attempt>>
-      by_transaction_;  // steps that transactions have done, not yet everywhere
+      by_transaction_;  // transactional steps with unfinished branches
   std::map<sagas::SagaId, std::vector<Waiter>> waiters_;
   struct Owner {
     std::uint64_t seen_ms = 0;
-    std::set<sagas::SagaId> sagas;  // those that are open
+    std::set<sagas::SagaId> sagas;  // open sagas only
   };
   std::map<std::uint64_t, Owner> owners_;
 };

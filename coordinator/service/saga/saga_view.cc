@@ -12,48 +12,48 @@ namespace {
 
 using Progress = sagas::Attempts::Progress;
 
-// Without what the leader knows of attempts.
+// Returns the step's state from the replicated state alone.
 std::string state_of(const sagas::Saga& saga, std::size_t step) {
   const bool has_turned_back = saga.reason().has_value();
   if (has_turned_back && saga.reason()->refused == step) return "refused";
   switch (saga.state_of(step)) {
     case sagas::StepState::done:
-      return "done";
+      return "completed";
     case sagas::StepState::doubtful:
-      return "doubtful";
+      return "in_doubt";
     case sagas::StepState::undone:
-      return "undone";
+      return "compensated";
     case sagas::StepState::waiting:
       break;
   }
-  return has_turned_back ? "never_begun" : "waiting";
+  return has_turned_back ? "not_started" : "waiting";
 }
 
-// Says of a step how far the leader is with it. Returns what the saga waits for there.
+// Adds the leader's progress to `info`, and returns a description of what the step is blocked on.
 std::string add_progress(wire::StepShown& shown, const sagas::SagaId& id, const sagas::Step& step,
                          const Progress& progress, const LeaderContext& leading) {
   const bool undoes = progress.task.compensates;
   shown.attempts = number(std::uint64_t{progress.attempts});
   shown.last_error = progress.last_error;
-  const std::string what = fmt::format("step {} to be {}", step.name, undoes ? "undone" : "done");
+  const std::string what = fmt::format("step {} to be {}", step.name, undoes ? "compensated" : "executed");
   if (progress.next_ms) {
     const std::uint64_t now_ms = leading.clock_ms();
     const std::uint64_t next_in_ms = *progress.next_ms - std::min(*progress.next_ms, now_ms);
     shown.next_attempt_in_ms = number(next_in_ms);
-    if (shown.state == "waiting") shown.state = "due";
+    if (shown.state == "waiting") shown.state = "ready";
     if (progress.errors == 0) return what;
-    return fmt::format("{}: attempt {} failed ({}); the next is in {}", what, progress.attempts,
+    return fmt::format("{}: attempt {} failed ({}); the next retry is in {}", what, progress.attempts,
                        progress.last_error, about(next_in_ms));
   }
-  shown.state = undoes ? "undoing" : "at_work";
+  shown.state = undoes ? "compensating" : "running";
   shown.attempted_ms = number(progress.begun_ms);
   const auto delivery = leading.delivery.progress_of(
       id.xid, step_key({.saga = id, .task = progress.task, .nth = progress.attempts}));
   const std::string& call = undoes ? *step.compensate : step.call;
   if (!delivery) return what;
   if (delivery->place == Place::waiting) {
-    shown.state = "due";
-    return fmt::format("{}: no process that does {} is connected", what, call);
+    shown.state = "ready";
+    return fmt::format("{}: no process that serves {} is connected", what, call);
   }
   shown.at = leading.delivery.process_of(delivery->session);
   return fmt::format("{} by {}", what, shown.at);
@@ -103,14 +103,14 @@ SagaShown shown(const sagas::SagaId& id, const sagas::Saga& saga, const SagaServ
     std::string waits = add_progress(shown.steps[each.task.step], id, saga.definition().steps[each.task.step],
                                      each, leading->context());
     if (const auto transaction = saga.transaction_of(each.task))
-      waits = fmt::format("all databases of the transaction that is step {}: see `vow tx show {}`",
+      waits = fmt::format("all branches of transactional step {} to commit: see `vow tx show {}`",
                           saga.definition().steps[each.task.step].name, to_string(*transaction));
-    // The one with an error says most.
+    // Prefer a failing step, which is the most informative.
     if (shown.waiting_for.empty() || each.errors > 0) shown.waiting_for = std::move(waits);
   }
   if (const txn::Transaction* const begins = leading->transactions().open().find(id.xid))
     shown.waiting_for =
-        fmt::format("its transaction, whose unfinished branches ({}) come first: see `vow tx show {}`",
+        fmt::format("the unfinished branches ({}) of its transaction: see `vow tx show {}`",
                     begins->unfinished(), to_string(id.xid));
   if (saga.is_paused()) shown.waiting_for = "an operator to resume it";
   return shown;

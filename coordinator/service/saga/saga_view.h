@@ -1,4 +1,4 @@
-// A saga as people are shown it, with one sentence on what it waits for.
+// Formats sagas for display, including what each is blocked on.
 #pragma once
 
 #include "coordinator/service/saga/saga_service.h"
@@ -7,9 +7,9 @@
 
 namespace vow::services {
 
-// Why it has turned back; empty: it has not.
+// Returns the reason for the abort, or an empty string if the saga was not aborted.
 [[nodiscard]] std::string reason_of(const sagas::Saga& saga);
-// `leading`: null if this node does not lead, and so knows nothing of attempts.
+// `service` is null on a follower, which has no information about attempts.
 [[nodiscard]] SagaShown shown(const sagas::SagaId& id, const sagas::Saga& saga, const SagaService* leading);
 [[nodiscard]] SagaShown shown(const RecentSagas::Ended& ended);
 

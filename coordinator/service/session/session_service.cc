@@ -14,7 +14,7 @@ Result<SessionOpened, Problem> SessionService::open_session(const OpenSession& r
   if (delivery.session_count() >= sessions_max_) {
     leader_.count_refusal("sessions.max");
     return reject(Code::overloaded,
-                  fmt::format("{} sessions are open, as many as this node allows (sessions.max)",
+                  fmt::format("too many sessions: {} are open (sessions.max)",
                               delivery.session_count()));
   }
   const std::size_t resources_max = transactions_.options().open.resources_max;
@@ -23,13 +23,13 @@ Result<SessionOpened, Problem> SessionService::open_session(const OpenSession& r
   if (served > resources_max && served > delivery.served_count()) {
     leader_.count_refusal("transactions.resources_max");
     return reject(Code::overloaded,
-                  fmt::format("{} resources are served, and with this session's there would be more than {} "
+                  fmt::format("too many resources: {} are served, and this session would exceed the limit of {} "
                               "(transactions.resources_max)",
                               delivery.served_count(), resources_max));
   }
   if (!leader_.has_session_number_left())
     return reject(Code::overloaded,
-                  "this term has no session number left; the next leader will have new ones");
+                  "the session numbers of this term are exhausted; a new leader resets them");
   const txn::SessionNumber session = leader_.next_session();
   transactions_.session_opened(session);
   leader_.delivery.open(session, request, leader_.monotonic_ms());
@@ -63,12 +63,12 @@ void SessionService::report(txn::SessionNumber session, const Report& report) {
   leader_.delivery.report(leader_.here(session), report, leader_.monotonic_ms());
 }
 
-// Processes whose calls of one transaction run side by side do not know of each other's work. Those that have voted are
-// known here.
+// Processes that handle parallel calls of one transaction do not know each other's resources, so add those of
+// the branches that have voted.
 Result<wire::Deadlocks, Problem> SessionService::find_deadlocks(txn::SessionNumber session,
                                                                 std::vector<wire::Wait> waits) {
   if (!leader_.delivery.has_session(leader_.here(session)))
-    return reject(Code::no_session, "the session is not open: open another");
+    return reject(Code::no_session, "the session is not open; open a new session");
   for (wire::Wait& each : waits) {
     const auto xid = txn::parse_xid(each.xid);
     const txn::Transaction* known = xid ? transactions_.open().find(*xid) : nullptr;
@@ -80,8 +80,8 @@ Result<wire::Deadlocks, Problem> SessionService::find_deadlocks(txn::SessionNumb
   if (!victims)
     return reject(
         Code::overloaded,
-        "more transactions wait in all than are searched for deadlocks: they end by the time limits of their "
-        "locks");
+        "too many waiting transactions for deadlock detection; deadlocks will be resolved by lock "
+        "timeouts");
   wire::Deadlocks found;
   found.victims = *std::move(victims);
   return found;
@@ -91,7 +91,7 @@ void SessionService::deliver() {
   Delivery::Output output = leader_.delivery.take_output();
   for (Delivery::Answered& answered : output.polls) {
     const auto waiting = polls_.extract(answered.token);
-    VOW_CHECK(!waiting.empty(), "poll {} was answered twice", answered.token.value());
+    VOW_CHECK(!waiting.empty(), "poll {} was completed twice", answered.token.value());
     waiting.mapped()(response_to(std::move(answered)));
   }
   for (const Delivery::Confirmed& confirmed : output.confirmed) transactions_.confirmed(confirmed);
@@ -103,7 +103,7 @@ Result<Polled, Problem> SessionService::response_to(Delivery::Answered poll) {
   if (poll.how == End::ended) return reject(Code::no_session, "the session has ended");
   if (poll.how == End::no_session)
     return reject(Code::no_session,
-                  "the session was never opened in this term, or has been silent for too long: open another");
+                  "the session has expired or was not opened in this term; open a new session");
   sagas_.session_executor().fill_in(poll.commands);
   return Polled{leader_.clock_ms(), leader_.term, std::move(poll.commands)};
 }

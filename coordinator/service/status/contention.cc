@@ -7,7 +7,7 @@ namespace vow::services {
 
 void HotRows::sample(const std::vector<const wire::Wait*>& waits) {
   for (auto& [place, average] : waiting_) average *= 1 - weight;
-  // A row at which one transaction has waited once makes room for others.
+  // Evict rows with only a single past wait.
   std::erase_if(waiting_, [](const auto& each) { return each.second < weight * 0.85; });
   for (const wire::Wait* each : waits) {
     const std::pair place(each->waits_in, each->row);

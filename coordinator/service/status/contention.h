@@ -1,5 +1,5 @@
-// Where transactions wait for each other's locks in databases, on average over the last seconds. It is made of what
-// processes report for the search for deadlocks, so it costs them nothing more.
+// Moving averages of the number of transactions that wait for each database row. Derived from the reports for
+// deadlock detection, so participants do no extra work.
 #pragma once
 
 #include <cstdint>
@@ -16,11 +16,11 @@ class HotRows {
  public:
   static constexpr std::uint64_t sample_every_ms = 250;
   void sample(const std::vector<const wire::Wait*>& waits);
-  // The hottest first.
+  // Returns the most contended rows first.
   [[nodiscard]] std::vector<wire::HotRow> shown() const;
 
  private:
-  static constexpr double weight = 0.1;  // of the latest sample
+  static constexpr double weight = 0.1;  // weight of the latest sample
   static constexpr std::size_t kept_max = 1'000;
   static constexpr std::size_t shown_max = 20;
 

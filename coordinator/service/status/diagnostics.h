@@ -1,4 +1,4 @@
-// What needs attention in a cell, each with what to do about it. docs/operations.md, "Reading the console", lists them.
+// Detects problems that need an operator and suggests a remedy for each. docs/operations.md lists them.
 #pragma once
 
 #include <vector>
@@ -7,19 +7,19 @@
 
 namespace vow::services {
 
-// What a leader has seen over the last seconds.
+// The leader's observations over the last few seconds.
 struct Trends {
   static constexpr std::uint64_t lag_ms = 2'000;
   static constexpr std::uint64_t samples_ms = 10'000;
-  Index committed_before;  // lag_ms ago
+  Index committed_before;  // commit index `lag_ms` ago
   std::vector<wire::HotRow> hot_rows;
   std::vector<wire::Sample> samples;
 };
 
-// Nobody reads more.
 inline constexpr std::size_t findings_max = 20;
 
-// The critical ones first. If there are more than findings_max, some may be left out.
+// Returns the findings, critical ones first. The list may be incomplete if it has more than `max_findings`
+// entries.
 [[nodiscard]] std::vector<wire::Finding> findings_of(const StatusService& status, const Trends& trends);
 
 }  // namespace vow::services

@@ -35,7 +35,7 @@ void Monitor::sample(const Leader& leader, txn::Moment now) {
   if (now.monotonic_ms < of_term_.sample_at_ms) return;
   of_term_.sample_at_ms = now.monotonic_ms + HotRows::sample_every_ms;
   of_term_.hot_rows.sample(leader.deadlocks().waits(now.monotonic_ms));
-  // Nobody lags in the first seconds of a term.
+  // Padding with index 0 ensures that no follower counts as lagging early in the term.
   of_term_.committed.resize(Trends::lag_ms / HotRows::sample_every_ms);
   of_term_.committed.push_front(service_.node().raft().commit());
 }
@@ -44,7 +44,7 @@ void Monitor::await(const wire::AwaitStatus& request, txn::Moment now, Done<wire
   refresh(now);
   if (request.after != status_.version || request.wait_ms == 0) return done(status_);
   if (waiters_.size() >= waiters_max)
-    return done(reject(Code::overloaded, "too many wait for this node's status: ask without wait_ms"));
+    return done(reject(Code::overloaded, "too many status requests are waiting; retry without wait_ms"));
   waiters_.push_back(
       {request.after, now.monotonic_ms + static_cast<std::uint64_t>(request.wait_ms), std::move(done)});
 }
@@ -95,7 +95,7 @@ void Monitor::add_deadlocks(const Leader& leader, txn::Moment now) {
 }
 
 std::string Monitor::version() const {
-  // While anything is under way, its attempts and waiting times change by themselves.
+  // While work is in progress, attempt counts and ages change without a new record.
   const bool is_quiet =
       status_.findings.empty() && status_.hot_rows.empty() && status_.transactions + status_.sagas == 0;
   std::string all = fmt::format("{} {} {} {}", status_.node, leader_.value(),

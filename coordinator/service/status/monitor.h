@@ -1,6 +1,5 @@
-// Keeps what a node can say about how things are, and answers those who wait for a change of it.
-//
-// The status is made only while somebody asks, and at most once a second, however many do.
+// Maintains the node's status summary and serves long polls for changes to it. The summary is computed on
+// demand, at most once a second.
 #pragma once
 
 #include <deque>
@@ -31,13 +30,13 @@ class Monitor {
   void add_deadlocks(const Leader& leader, txn::Moment now);
   [[nodiscard]] std::string version() const;
 
-  // What is known only of the term in which this node leads.
+  // State that is valid for one term as leader.
   struct OfTerm {
     Term term;
-    std::uint64_t rollbacks = 0;  // those that are counted in last_hour_
+    std::uint64_t rollbacks = 0;  // already counted in time_series_
     std::uint64_t sample_at_ms = 0;
     HotRows hot_rows{};
-    std::deque<Index> committed{};  // at each sample of the last seconds
+    std::deque<Index> committed{};  // commit index at each recent sample, newest first
   };
   struct Waiter {
     std::string after;
@@ -49,7 +48,7 @@ class Monitor {
   LastHour last_hour_;
   OfTerm of_term_;
   wire::Status status_;
-  NodeId leader_;  // when the status was made
+  NodeId leader_;  // the leader when status_ was computed
   std::uint64_t valid_until_ms_ = 0;
   std::vector<Waiter> waiters_;
 };

@@ -10,8 +10,8 @@
 namespace vow::services {
 namespace {
 
-// What a list may cost, since making it holds up the loop. Each transaction and branch that it looks at costs
-// one, and each that it shows costs cost_of_showing.
+// Work budget for one list, which is built on the loop. Scanning a transaction or branch costs 1, and
+// formatting it costs `format_cost`.
 constexpr std::size_t list_cost_max = 500'000;
 constexpr std::size_t cost_of_showing = 10;
 
@@ -26,8 +26,8 @@ bool fits(std::string_view state, const Branches& branches, const TransactionFil
                      [&](const txn::OpenBranch& branch) { return branch.resource == filter.resource; });
 }
 
-// The oldest of those that fit. Marks come last, since they have ended. Of a table that is too large to look through,
-// it has the oldest of a part.
+// Returns the oldest matching transactions, with abort tombstones last. If the budget runs out, the result
+// covers only part of the table.
 std::vector<txn::Xid> oldest(const txn::OpenTransactions& table, const TransactionFilter& filter) {
   if (filter.unfinished && table.size() == table.count(txn::State::rolled_back)) return {};
   std::vector<std::pair<bool, txn::Xid>> all;
@@ -69,7 +69,7 @@ std::vector<TransactionShown> StatusService::list_transactions(const Transaction
     }
   }
   if (filter.unfinished) return found;
-  // Then what has ended, the latest first.
+  // Append finished transactions, newest first.
   for (std::size_t nth = 0; nth < local_.recent_transactions.size() && !enough(); ++nth) {
     const RecentTransactions::Ended& ended = local_.recent_transactions.latest(nth);
     const std::size_t looks = 1 + ended.branches.size();
@@ -87,7 +87,7 @@ std::optional<TransactionShown> StatusService::show(const txn::Xid& xid) const {
   const txn::Transaction* transaction = leading_ ? leading_->transactions().open().find(xid) : nullptr;
   if (transaction != nullptr) {
     one = shown(xid, *transaction, leading_->context());
-    // A mark has no branches any more.
+    // An abort tombstone has no branches.
     const RecentTransactions::Ended* ended =
         one.branches.empty() ? local_.recent_transactions.find(xid) : nullptr;
     if (ended != nullptr) one.branches = shown(*ended).branches;
@@ -178,7 +178,7 @@ void StatusService::look_at_disk() {
   if (raft.ticks_without_write() == 0) disk_worked_at_ms_ = local_.now.monotonic_ms;
   const bool works = node().refusal().empty() && !raft.disk_hangs();
   if (std::exchange(disk_works_, works) == works) return;
-  disk_changed_({"disk", works, works ? "the disk works again" : check_disk().detail});
+  disk_changed_({"disk", works, works ? "the disk has recovered" : check_disk().detail});
 }
 
 Check StatusService::check_disk() const {
@@ -186,16 +186,16 @@ Check StatusService::check_disk() const {
   if (node().stopped()) return failed(node().stopped()->what);
   const raft::Raft& raft = node().raft();
   if (!raft.is_writable())
-    return failed("this node accepts nothing new until its disk can be written: " + node().refusal());
+    return failed("this node rejects new entries until its disk is writable: " + node().refusal());
   if (!raft.disk_hangs()) {
     const std::string& waits = node().refusal();
     return {"disk", true,
-            waits.empty() ? "the log can be written" : "the log can be written, but no snapshot: " + waits};
+            waits.empty() ? "the log is writable" : "the log is writable, but snapshots are failing: " + waits};
   }
   const std::uint64_t waited_ms = local_.now.monotonic_ms - disk_worked_at_ms_;
   return failed(fmt::format(
-      "the disk hangs: a write has waited for {:.1f} s, without an error. This node applies nothing until "
-      "the write is done, and leads only if no other can. Check the disk and the kernel's log",
+      "the disk is stalled: a write has waited for {:.1f} s without an error. This node applies no entries until "
+      "the write completes, and is the leader only if no other node can be. Check the disk and the kernel log",
       static_cast<double>(waited_ms) / 1000));
 }
 
@@ -206,8 +206,8 @@ std::vector<Check> StatusService::checks() const {
   const bool knows = !leadership.leader.is_zero();
   all.push_back(
       {"leader", knows,
-       knows ? fmt::format("node {} leads in term {}", leadership.leader.value(), leadership.term.value())
-             : "no leader is known: a majority of the members must be up and reach one another"});
+       knows ? fmt::format("node {} is the leader in term {}", leadership.leader.value(), leadership.term.value())
+             : "no leader is known: a majority of the members must be up and able to reach each other"});
 
   const Index committed = node().raft().commit();
   const Index applied = node().applied().index;
@@ -215,31 +215,31 @@ std::vector<Check> StatusService::checks() const {
   all.push_back({"applied", caught_up,
                  fmt::format("applied up to {} of {} committed", applied.value(), committed.value())});
   const bool leads = leadership.role == raft::Role::leader;
-  all.push_back({"answering", !leads || leading_ != nullptr,
-                 !leads     ? "this node follows"
-                 : leading_ ? "this node leads and answers"
-                            : "this node leads, and waits for the first entry of its term to be committed"});
+  all.push_back({"term_started", !leads || leading_ != nullptr,
+                 !leads     ? "this node is a follower"
+                 : leading_ ? "this node is the leader and is serving requests"
+                            : "this node is the leader and is waiting for the first entry of its term to be committed"});
   all.push_back({"serving", !local_.draining,
-                 local_.draining ? "this node is shutting down" : "this node takes on new work"});
+                 local_.draining ? "this node is shutting down" : "this node accepts new work"});
   const std::vector<Limit> limits = leading_ ? leading_->limits() : std::vector<Limit>(1);
   const Limit& fullest = *std::max_element(
       limits.begin(), limits.end(), [](const Limit& a, const Limit& b) { return a.share() < b.share(); });
-  all.push_back({"room", fullest.standing() != Limit::Standing::reached,
-                 fullest.standing() == Limit::Standing::far ? "no limit is near" : words_of(fullest)});
+  all.push_back({"capacity", fullest.standing() != Limit::Standing::reached,
+                 fullest.standing() == Limit::Standing::far ? "usage is well below all limits" : words_of(fullest)});
   all.push_back(check_clock());
   return all;
 }
 
 Check StatusService::check_clock() const {
-  const std::string mend = "repair this machine's time synchronisation";
+  const std::string mend = "fix time synchronization on this host";
   if (const auto astray_ms = node().clock_astray_ms(node().self())) {
     return {"clock", false,
-            fmt::format("the wall clock is {} most members' clocks: another node should lead; {}",
+            fmt::format("the wall clock is {} most members' clocks: this node should not be the leader; {}",
                         distance(*astray_ms), mend)};
   }
   if (local_.now.wall_ms > txn::Xid::clock_ms_max)
     return {"clock", false,
-            "the wall clock shows a year after 2108, in which no transaction can begin: " + mend};
+            "the wall clock is set to a year after 2108, which transaction IDs cannot represent; " + mend};
   if (leading_ && leading_->clock_is_off())
     return {"clock", false,
             "the wall clock has jumped by more than 5 s since this node became the leader: " + mend};

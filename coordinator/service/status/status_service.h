@@ -11,7 +11,7 @@ namespace vow::services {
 
 class StatusService final : public StatusApi {
  public:
-  // `leading` is null whenever the node is not the leader. Both arguments must outlive this object.
+  // `leader` is null whenever the node is not the leader. Both arguments must outlive this object.
   StatusService(const NodeContext& local, const std::unique_ptr<Leader>& leading)
       : local_(local), leading_(leading) {}
 

@@ -1,7 +1,7 @@
-// The figures of the last hour, a second apart, so that people see plots without a monitoring system.
+// Per-second statistics of the last hour, for the console's charts.
 //
-// Every node counts the commits that it applies, each in the second of its decision. So a new leader knows what came
-// before it, and a node that catches up shows no peak. Only a leader knows of rollbacks and backlog.
+// Every node counts each applied commit in the second of its decision, so a new leader has the earlier data,
+// and a node that catches up shows no spike. Only the leader records rollbacks and backlog.
 #pragma once
 
 #include <cstdint>
@@ -17,12 +17,12 @@ class LastHour {
   static constexpr std::uint64_t seconds = 3'600;
 
   void committed(const txn::Decide& decide);
-  // This node leads. `rollbacks`: since the last call.
+  // Records the leader-only statistics. `rollbacks` is the count since the last call.
   void led(std::uint64_t now_ms, std::uint64_t rollbacks, std::uint64_t backlog);
-  // Forgets what is too old, and what a wrong clock has put into the future.
+  // Drops samples that are too old, or that a wrong clock placed in the future.
   void pass(std::uint64_t now_ms);
 
-  // The seconds that are over by `now_ms`. Those of which this node knows nothing are left out.
+  // Returns the samples of the seconds completed by `now_ms`, omitting seconds without data.
   [[nodiscard]] wire::Samples between(std::uint64_t since_ms, std::uint64_t now_ms) const;
 
  private:

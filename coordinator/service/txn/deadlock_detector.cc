@@ -6,13 +6,13 @@
 namespace vow::services {
 namespace {
 
-// A transaction may wait in several resources at once, in several processes.
+// A transaction may wait in several resources concurrently, in different processes.
 struct Waiting {
   std::set<std::string> works_in;
   std::set<std::string> waits_in;
 };
 
-// Arrows between resources, which form no circle. Each has the transaction that drew it first.
+// An acyclic graph of resources. Each edge is labeled with the first transaction that added it.
 class Arrows {
  public:
   void add(const std::string& from, const std::string& to, const std::string& by) {
@@ -22,7 +22,7 @@ class Arrows {
     const auto begin = all_.find(from);
     return begin != all_.end() && begin->second.contains(to);
   }
-  // Who draws the first arrow on a way from one resource to the other; null: there is no way.
+  // Returns the transaction that owns the first edge of a path between the resources, or null.
   [[nodiscard]] const std::string* way(const std::string& from, const std::string& to,
                                        std::size_t& steps_left) {
     const auto begin = all_.find(from);
@@ -68,7 +68,7 @@ void RecentDeadlocks::add(std::uint64_t at_ms, std::string victim, std::string h
 std::optional<std::vector<wire::Victim>> Deadlocks::report(txn::SessionNumber session,
                                                            std::vector<wire::Wait> waits,
                                                            std::uint64_t now_ms) {
-  // What the process said before counts no more, nor what others said long ago.
+  // Drop the session's previous report and all expired reports.
   std::erase_if(reported_, [&](const auto& each) {
     const bool is_over = each.first == session || each.second.at_ms + valid_ms <= now_ms;
     if (is_over) names_ -= each.second.names;
@@ -112,7 +112,7 @@ void Deadlocks::look(std::uint64_t now_ms) {
     }
   }
 
-  // Whoever would close a circle with older ones gives way to the one that stands in its way.
+  // Add edges oldest first. A transaction that would close a cycle is a victim and adds no edges.
   Arrows arrows;
   std::size_t steps_left = steps_max;
   std::map<std::string, std::string> victims;
@@ -120,13 +120,13 @@ void Deadlocks::look(std::uint64_t now_ms) {
     const std::string& xid = age.second;
     std::vector<std::pair<std::string, std::string>> own;
     const std::string* older = nullptr;
-    std::size_t closing = 0;  // which of its own arrows closes the circle
+    std::size_t closing = 0;  // index of the new edge that closes the cycle
     for (const std::string& from : one.works_in) {
       if (one.waits_in.contains(from)) continue;
       for (const std::string& to : one.waits_in) {
         if (steps_left == 0) break;
         --steps_left;
-        if (arrows.has(from, to)) continue;  // another one draws it, and it closes no circle
+        if (arrows.has(from, to)) continue;  // an existing edge cannot close a cycle
         own.emplace_back(from, to);
         if (older == nullptr) {
           older = arrows.way(to, from, steps_left);

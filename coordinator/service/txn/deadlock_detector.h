@@ -1,17 +1,17 @@
-// Finds transactions that wait for each other across databases. Each database finds the deadlocks inside itself, and
-// none of them sees these:
+// Detects deadlocks across databases, which no single database can see:
 //
-//   one has work in A and waits in B      A ──▶ B
-//   one has work in B and waits in A      B ──▶ A      a circle: one of them must give way
+//    T1 holds locks in A and waits in B    A ──▶ B
+//    T2 holds locks in B and waits in A    B ──▶ A    a cycle: one of them must be rolled back
 //
-// Processes report which of their transactions wait, again and again while one does. Each of these draws an arrow from
-// every resource where it has work to the one where it waits. Who would close a circle, of any length, with arrows of
-// older ones is to be rolled back and run again. It keeps its age, so that its turn comes.
+// Participants periodically report their waiting transactions. Each transaction adds an edge to a wait-for
+// graph of resources, from every resource that it holds to the one that it awaits. A transaction that would
+// close a cycle with the edges of older ones is the victim. Its retry keeps the original start time, which
+// prevents starvation.
 //
-// Who waits for whom is not known, only where. So two may be taken for a deadlock that wait for others, which costs one
-// of them an attempt. Arrows from a resource to itself do not count: else each busy row would look like a deadlock.
+// Lock holders are unknown, so false positives are possible; each costs one retry. Self-edges are ignored,
+// because otherwise every contended row would look like a deadlock.
 //
-// Nothing of this is replicated: processes tell a new leader all of it again.
+// Nothing is replicated: participants report their waits to a new leader again.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,7 @@
 
 namespace vow::services {
 
-// The deadlocks that were ended last, for people. Their times are those of the monotonic clock.
+// The most recently resolved deadlocks, for display. Timestamps are monotonic.
 struct RecentDeadlocks {
   static constexpr std::size_t count_max = 20;
   void add(std::uint64_t at_ms, std::string victim, std::string held, std::string wanted);
@@ -36,22 +36,22 @@ struct RecentDeadlocks {
 
 class Deadlocks {
  public:
-  // How many waits and names of resources there may be, of all processes together. Beyond it, a report is not taken.
+  // Maximum total number of waits and resource names. Reports that exceed it are rejected.
   static constexpr std::size_t names_max = 20'000;
-  // A process that is silent for so long has ended, or nothing waits there any more.
+  // Lifetime of a report that is not refreshed.
   static constexpr std::uint64_t valid_ms = 100;
-  // However many processes report, circles are not looked for more often; more rarely if there is much to look at.
+  // Minimum interval between searches. The interval grows with the cost of a search.
   static constexpr std::uint64_t look_every_ms = 3;
 
-  // What waits in that session now. Returns those of them that must give way; each is named until it is not reported
-  // any more. None: there are too many.
+  // Replaces the session's waits and returns the victims among them, or nothing if `max_names` is exceeded. A
+  // victim is returned for as long as it is reported.
   [[nodiscard]] std::optional<std::vector<wire::Victim>> report(txn::SessionNumber session,
                                                                 std::vector<wire::Wait> waits,
                                                                 std::uint64_t now_ms);
 
   [[nodiscard]] std::uint64_t found() const { return found_; }
   [[nodiscard]] const RecentDeadlocks& recent() const { return recent_; }
-  // All that wait now. They are valid until the next report.
+  // Returns all current waits. The pointers are valid until the next report.
   [[nodiscard]] std::vector<const wire::Wait*> waits(std::uint64_t now_ms) const;
 
  private:
@@ -60,16 +60,16 @@ class Deadlocks {
     std::size_t names = 0;
     std::uint64_t at_ms = 0;
   };
-  // One search takes at most so many steps, and the next one comes later by a millisecond for each 200 of them. So nobody
-  // can keep the coordinator busy with many arrows. Deadlocks that are not found so end by the time limits of locks.
+  // A search takes at most `max_steps`, and delays the next search by 1 ms per `steps_per_ms`, so that a
+  // large graph cannot monopolize the loop. Lock timeouts resolve the deadlocks that are missed.
   static constexpr std::size_t steps_max = 50'000;
   static constexpr std::size_t steps_a_ms = 200;
   void look(std::uint64_t now_ms);
 
   std::map<txn::SessionNumber, Reported> reported_;
-  std::size_t names_ = 0;  // in all of them
+  std::size_t names_ = 0;  // sum over reported_
   std::uint64_t look_at_ms_ = 0;
-  std::map<std::string, std::string> victims_;  // to whom each one gives way
+  std::map<std::string, std::string> victims_;  // maps each victim to the conflicting transaction
   std::uint64_t found_ = 0;
   RecentDeadlocks recent_;
 };

@@ -1,4 +1,4 @@
-// How long decisions take, from being proposed to being on record.
+// Histogram of the latency from proposing a decision to applying it.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +19,7 @@ class DecisionTimes {
   }
 
   [[nodiscard]] double sum_seconds() const { return static_cast<double>(sum_ms_) / 1000.0; }
-  // How many took at most so many seconds; the last bound is infinite.
+  // Returns cumulative counts by upper bound in seconds. The last bound is infinite.
   [[nodiscard]] std::vector<std::pair<double, std::uint64_t>> buckets() const {
     std::vector<std::pair<double, std::uint64_t>> all;
     std::uint64_t count = 0;

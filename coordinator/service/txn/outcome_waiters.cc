@@ -46,14 +46,15 @@ std::vector<AnswerDone> Waiters::take(const txn::Xid& xid, Which which) {
   return taken;
 }
 
-// Waiters are taken out before they are told, because they may come back at once with the next question.
+// Waiters are removed before their callbacks run, because a callback may add a new waiter.
 
 void Waiters::settled(const txn::Settled& settled) {
   const auto told = take(settled.xid, [&](const Waiter& waiter) { return is_enough(waiter.until, settled); });
   for (const AnswerDone& done : told) done(settled.answer);
 }
 
-// Whether somebody's wait ends in this step. If others wait longer, the transaction is looked at again later.
+// Returns true if the transaction is due in this bucket, and schedules it again if some waiters have later
+// deadlines.
 bool Waiters::ends_in(const txn::Xid& xid, std::uint64_t step, std::uint64_t now_ms) {
   Waiting* const waiting = waiters_.find(xid);
   if (waiting == nullptr || waiting->look_at != step) return false;

@@ -1,4 +1,4 @@
-// Who waits for a transaction's outcome, and for how long.
+// Calls that wait for the outcome of a transaction, and their timeouts.
 #pragma once
 
 #include <cstdint>
@@ -15,19 +15,20 @@ namespace vow::services {
 class Waiters {
  public:
   enum class Until : std::uint8_t {
-    decided,    // any outcome is enough
-    committed,  // all branches have finished, if it is committed; a rollback is told at once
+    decided,    // the outcome is known
+    committed,  // all branches of a commit have finished; a rollback is reported immediately
     undone,     // all branches have finished, whatever the outcome
   };
 
-  // `wait_until_ms` is by the caller's clock. Without it, the caller waits as long as this leadership lasts.
+  // Adds a waiter. `deadline_ms` uses the same clock as tick(). Without it, the call waits until leadership
+  // ends.
   void add(const txn::Xid& xid, Until until, std::optional<std::uint64_t> wait_until_ms, AnswerDone done);
-  // Answers those for whom this event is enough.
+  // Completes the waiters that this event satisfies.
   void settled(const txn::Settled& settled);
-  // Answers those who have waited long enough with what `ask` says of their transaction now.
+  // Completes expired waiters with the result of `lookup`.
   using Ask = std::function<txn::Answer(const txn::Xid&)>;
   void tick(std::uint64_t now_ms, const Ask& ask);
-  // Answers everyone with what `ask` says.
+  // Completes all waiters with the result of `lookup`.
   void end(const Ask& ask);
 
   [[nodiscard]] std::size_t size() const { return size_; }
@@ -38,12 +39,12 @@ class Waiters {
     std::uint64_t until_ms = 0;
     AnswerDone done;
   };
-  // Those of one transaction.
+  // The waiters of one transaction.
   struct Waiting {
     std::vector<Waiter> waiters;
-    std::uint64_t look_at = no_step;  // the first step in which somebody's wait ends
+    std::uint64_t look_at = no_step;  // earliest bucket in which a waiter expires
 
-    // Keeps its memory.
+    // Keeps the allocated capacity.
     void clear() {
       waiters.clear();
       look_at = no_step;
@@ -59,8 +60,8 @@ class Waiters {
   static constexpr std::uint64_t no_step = std::numeric_limits<std::uint64_t>::max();
   SlotMap<txn::Xid, Waiting> waiters_;
   std::size_t size_ = 0;
-  // The transactions to look at in each step of step_ms. Each is looked at once in a step, however many wait
-  // for it. If its look_at names another step, it has been looked at already, or will be in an earlier step.
+  // Transactions to check in each bucket of `bucket_ms`, once per bucket regardless of the number of waiters.
+  // An entry is stale if the transaction's `next_bucket` differs.
   std::map<std::uint64_t, std::vector<txn::Xid>> ends_;
 };
 

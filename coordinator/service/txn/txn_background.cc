@@ -1,4 +1,4 @@
-// What a leader does about transactions by itself: what calls, applied records and time have led to.
+// Background work of TxnService: table output, applied records and timers.
 #include <algorithm>
 #include <utility>
 
@@ -8,10 +8,10 @@
 namespace vow::services {
 namespace {
 
-// How many transactions one Finish names. An entry has room for four times as many.
+// Maximum number of transactions in one Finish record: a quarter of what fits in a log entry.
 constexpr std::size_t finish_xids_max = 8'192;
-// How many Advance records one tick proposes. Together they drop twice as many decisions as can be made in
-// that time, and take some milliseconds.
+// Maximum number of AdvanceTime records per tick. Together they drop decisions at twice the peak commit rate,
+// and take a few milliseconds to apply.
 constexpr std::size_t advances_max = 4;
 
 }  // namespace
@@ -95,11 +95,12 @@ void TxnService::record_finished() {
 
 void TxnService::advance() {
   const txn::Decisions& decisions = leader_.machine.decisions();
-  // The last ones are still on their way, perhaps because the disk hangs: more would only pile up.
+  // The previous records are still pending, perhaps because the disk is stalled. Do not add more.
   if (decisions.time_ms() < advanced_to_ms_) return;
   const auto horizon = decisions.wanted_horizon(options_.committed_bits_bytes);
   const std::size_t due = decisions.advances_due(leader_.clock_ms(), advances_max);
-  // Records of sagas have no time of their own, and people want to know when one has ended.
+  // Saga records have no timestamp, so the replicated time must stay recent for a saga's end time to be
+  // accurate.
   constexpr std::uint64_t behind_ms_max = 10'000;
   const bool is_behind =
       leader_.machine.sagas().size() > 0 && leader_.clock_ms() > decisions.time_ms() + behind_ms_max;
@@ -114,7 +115,7 @@ void TxnService::resume(const txn::Xid& xid) {
   if (const txn::Decision* decision = leader_.machine.decisions().find(xid)) table_.resume(*decision);
 }
 
-// Decisions of this term are in the table already, or were and are finished.
+// Skips decisions of this term, which are either in the table or finished.
 void TxnService::resume_some() {
   const txn::Decisions& decisions = leader_.machine.decisions();
   for (std::size_t n = 0; n < options_.resume_at_once && is_resuming(); ++n, ++resume_slot_) {
@@ -147,7 +148,7 @@ void TxnService::end() {
     const txn::Answer answer = look(xid);
     const bool is_final =
         answer.verdict == txn::Verdict::committed || answer.verdict == txn::Verdict::rolled_back;
-    // What was proposed may be committed by the next leader, or not.
+    // The next leader may or may not commit a proposed decision.
     return is_final ? answer : txn::Answer{txn::Verdict::unknown};
   });
 }

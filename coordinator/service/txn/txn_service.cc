@@ -1,4 +1,4 @@
-// What clients ask of a leader about transactions.
+// Request handlers of TxnService.
 #include "coordinator/service/txn/txn_service.h"
 
 #include <utility>
@@ -44,15 +44,15 @@ Result<Begun, Problem> TxnService::begin(std::uint32_t timeout_s) {
   if (timeout_s == 0) timeout_s = options_.timeout_s_default;
   if (timeout_s > options_.open.timeout_s_max) {
     return reject(Code::invalid,
-                  fmt::format("a transaction may take at most {} s (transactions.timeout_max), not {} s",
+                  fmt::format("the transaction timeout must be at most {} s (transactions.timeout_max), got {} s",
                               options_.open.timeout_s_max, timeout_s));
   }
-  // Callers share these sessions. What one of them does to its session reaches those who begin in the same
-  // second.
+  // Callers of begin() share this session. Rotating it every second limits the effect of one caller on the
+  // others.
   const std::uint64_t second = leader_.clock_ms() / 1'000;
   if (own_sequence_ == txn::Xid::sequence_max || std::exchange(own_second_, second) != second) {
     if (!leader_.has_session_number_left())
-      return reject(Code::overloaded, "this term has no transaction number left; try again later");
+      return reject(Code::overloaded, "the transaction IDs of this term are exhausted; retry later");
     own_session_ = leader_.next_session();
     session_opened(own_session_);
     own_sequence_ = 0;
@@ -73,7 +73,8 @@ bool TxnService::is_overloaded(const txn::Xid& xid, const std::string& resource)
 }
 
 bool TxnService::is_open_or_new(const txn::Xid& xid) const {
-  // Only a transaction that may still grow is refused. One that has ended or is of another term is told so.
+  // Overload applies only to a transaction that can still gain branches. A finished one, or one of another
+  // term, gets its outcome.
   if (xid.decided_in() != leader_.term) return false;
   const txn::Transaction* transaction = table_.find(xid);
   return transaction == nullptr ? leader_.machine.decisions().find(xid) == nullptr
@@ -135,7 +136,7 @@ void TxnService::rollback(Rollback rollback, AnswerDone done) {
                std::move(done));
 }
 
-// If the request has not changed what is in the table, nobody would come to take this.
+// Saves the details only if the request changed the transaction's state; otherwise nothing would remove them.
 void TxnService::keep_told(const txn::Xid& xid, Told told) {
   const txn::Transaction* const transaction = table_.find(xid);
   if (transaction != nullptr && transaction->state != txn::State::open &&
@@ -148,7 +149,7 @@ txn::Answer TxnService::outcome(const txn::Xid& xid, const std::optional<txn::Pr
   resume(xid);
   const txn::Answer answer = counted(table_.outcome(xid, of, asker, leader_.clock_ms()));
   if (answer.verdict != txn::Verdict::forgotten || !of) return answer;
-  // Only the transaction's bit is left, or not even that. Perhaps this node still remembers the answer.
+  // The decision has been compacted, but this node may still have it cached.
   const auto remembered = recent_.committed_with(xid, *of);
   if (!remembered) return answer;
   return *remembered ? txn::Answer{txn::Verdict::committed}

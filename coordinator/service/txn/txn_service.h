@@ -1,5 +1,5 @@
-// A leader's part for transactions: what clients ask of them, and what follows from it. The open transactions
-// are in txn/open_transactions.h, which is pure. This part carries out their output and answers who waits.
+// Runs two-phase commit on the leader. It passes requests to the pure table of open transactions (state/txn),
+// executes the table's output, and completes waiting calls.
 #pragma once
 
 #include <cstdint>
@@ -20,15 +20,14 @@ namespace vow::services {
 struct TransactionsOptions {
   txn::OpenOptions open;
   std::uint32_t timeout_s_default = 60;
-  // Decisions whose branches have all confirmed are recorded together: when there are this many, or when one
-  // has waited this long.
+  // Finished decisions are recorded in batches, which are flushed at this size or after this delay.
   std::size_t finish_count = 1'000;
   std::uint64_t finish_after_ms = 1'000;
-  // How much memory the bits of dropped decisions may take before the horizon rises.
+  // Memory limit for the commit bitmap of compacted decisions, above which the horizon advances.
   std::size_t committed_bits_bytes = 64u << 20;
-  // How many decisions on record a new leader looks through in one turn, to find those that it must resume.
+  // Number of decisions that a new leader scans in one loop iteration for those to resume.
   std::size_t resume_at_once = 4'096;
-  // What the texts of all running sagas may take together.
+  // Maximum total size of the running sagas.
   std::size_t saga_bytes_max = 1u << 30;
 };
 
@@ -45,28 +44,28 @@ class TxnService final : public TxnApi {
   txn::Answer outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of,
                       txn::Asker asker) override;
 
-  // What a watcher is told. The question settles nothing.
+  // Returns the outcome for an observer. Unlike a participant's query, this never causes a rollback.
   [[nodiscard]] txn::Answer look(const txn::Xid& xid);
-  // It is a transaction of this leader that has begun and may still be committed.
+  // Returns true if the transaction began in this term and can still commit.
   [[nodiscard]] bool is_open(const txn::Xid& xid);
 
-  // --- what happens
-  // `told` is called when a transaction has ended either way, and so have all branches that this leader knows of.
+  // Sets the callback for when a transaction has committed or rolled back, and all of its known branches have
+  // finished.
   void on_finished(std::function<void(const txn::Xid&)> told) { on_finished_ = std::move(told); }
   void time_passed() { table_.set_event_time(leader_.clock_ms()); }
   void session_opened(txn::SessionNumber session);
   void decided(const txn::Decide& decide);
-  // Its decision was refused on record.
+  // Handles a decision that the state machine rejected.
   void refused(const txn::Xid& xid);
   void forced(const txn::Force& force);
   void confirmed(const Delivery::Confirmed& confirmed);
 
-  // --- what a leader does by itself (txn_background.cc)
+  // Background work (txn_background.cc).
   void tick();
-  // Looks through some of the decisions of earlier terms, for those that are not finished.
+  // Scans a batch of the decisions of earlier terms and resumes the unfinished ones.
   void resume_some();
   [[nodiscard]] bool is_resuming() const { return resume_slot_ < leader_.machine.decisions().slots(); }
-  // Returns which transactions have now been committed by all who take part.
+  // Executes the table's output. Returns the transactions that all participants have now committed.
   std::vector<txn::Xid> carry_out();
   [[nodiscard]] bool has_output() const { return table_.has_output(); }
   void end();
@@ -76,7 +75,7 @@ class TxnService final : public TxnApi {
   struct Counters {
     std::uint64_t committed = 0;
     std::uint64_t rolled_back = 0;
-    std::uint64_t unserved = 0;  // of them, those that nobody was there to undo
+    std::uint64_t unserved = 0;  // rollbacks with a branch that no participant served
     std::uint64_t only_read = 0;
     std::uint64_t finished = 0;
     std::uint64_t resumed = 0;
@@ -91,7 +90,7 @@ class TxnService final : public TxnApi {
   void check_invariants() const { table_.check_invariants(); }
 
  private:
-  // What came with the request to end a transaction.
+  // Optional data from a commit or rollback request.
   struct Told {
     std::string name;
     std::string why;
@@ -102,11 +101,11 @@ class TxnService final : public TxnApi {
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
   void keep_told(const txn::Xid& xid, Told told);
   void propose(txn::Decide decide);
-  // Counts the answer if it is a refusal for lack of room.
+  // Returns `response`, and counts it if it is an overload rejection.
   [[nodiscard]] txn::Answer counted(const txn::Answer& answer);
   void record_finished();
   void advance();
-  // Takes up a decision of an earlier term that was not looked at yet, before any answer about it is given.
+  // Resumes a decision of an earlier term ahead of the scan. Must precede any response about the transaction.
   void resume(const txn::Xid& xid);
   void settle(txn::Settled settled);
 
@@ -117,16 +116,16 @@ class TxnService final : public TxnApi {
   Waiters waiters_;
   std::function<void(const txn::Xid&)> on_finished_ = [](const txn::Xid&) {};
   sagas::Room room_;
-  std::unordered_map<txn::Xid, Told> told_;  // until it is on record, or all branches have undone their work
+  std::unordered_map<txn::Xid, Told> told_;  // kept until the decision is proposed or the rollback finishes
   Counters counters_;
   DecisionTimes decision_times_;
   // For transactions that begin() creates.
   txn::SessionNumber own_session_;
   std::uint32_t own_sequence_ = 0;
-  std::uint64_t own_second_ = 0;  // in which own_session_ was taken
+  std::uint64_t own_second_ = 0;  // when own_session_ was allocated
   std::vector<txn::Xid> finished_;
   std::uint64_t finished_since_ms_ = 0;
-  std::uint64_t advanced_to_ms_ = 0;  // by the last Advance that was proposed
+  std::uint64_t advanced_to_ms_ = 0;  // time in the last proposed AdvanceTime
   std::size_t resume_slot_ = 0;
 };
 

@@ -56,14 +56,14 @@ BranchShown begin(const txn::Xid& xid, const txn::OpenBranch& branch) {
 
 std::string seconds(std::int64_t ms) { return fmt::format("{:.1f} s", static_cast<double>(ms) / 1000.0); }
 
-// What the first branch that holds the transaction up is waiting for.
+// Describes the branch that blocks a transaction, with the cause if known.
 std::string wait_for_branch(const BranchShown& branch, std::string_view to_do, const Delivery& delivery) {
   const std::string who = fmt::format("branch {} of {} to {}", branch.branch, branch.resource, to_do);
   if (!branch.last_error.empty() && branch.next_attempt_in_ms == 0 &&
       delivery.instances_of(branch.resource) > 0)
-    return fmt::format("{}: the last attempt failed ({}); the next is under way", who, branch.last_error);
+    return fmt::format("{}: the last attempt failed ({}); the next retry is in progress", who, branch.last_error);
   if (branch.next_attempt_in_ms > 0) {
-    return fmt::format("{}: attempt {} failed ({}); the next is in {}", who, branch.attempts,
+    return fmt::format("{}: attempt {} failed ({}); the next retry is in {}", who, branch.attempts,
                        branch.last_error, seconds(branch.next_attempt_in_ms));
   }
   if (delivery.instances_of(branch.resource) == 0) {
@@ -83,14 +83,14 @@ std::string wait_of(const TransactionShown& shown, txn::State state, const Leade
   switch (state) {
     case txn::State::open: {
       const auto now_ms = number(leading.clock_ms());
-      return fmt::format("its initiator to commit or roll back; it is rolled back by itself in {}",
+      return fmt::format("its initiator to commit or roll back; it times out in {}",
                          seconds(std::max<std::int64_t>(shown.deadline_ms - now_ms, 0)));
     }
     case txn::State::preparing:
       branch = first("preparing");
       return branch == nullptr ? "" : wait_for_branch(*branch, "prepare and vote", leading.delivery);
     case txn::State::deciding:
-      return "a majority of the nodes to have the decision on disk";
+      return "a majority of the nodes to persist the decision";
     case txn::State::committing:
       branch = first("prepared");
       return branch == nullptr ? "" : wait_for_branch(*branch, "commit", leading.delivery);
@@ -142,7 +142,7 @@ TransactionShown shown(const txn::Decision& decision, const txn::ResourceNames& 
     shown.branches.push_back(begin(branch.preparation, resources.name(branch.resource), standing));
   }
   if (!decision.is_finished())
-    shown.waiting_for = "the leader to hear from all branches; ask the leader for more";
+    shown.waiting_for = "all branches to confirm; query the leader for details";
   return shown;
 }
 

@@ -1,4 +1,4 @@
-// A transaction as people are shown it, with one sentence on what it waits for.
+// Formats transactions for display, including what each is blocked on.
 #pragma once
 
 #include "coordinator/service/context/leader_context.h"
@@ -7,23 +7,22 @@
 
 namespace vow::services {
 
-// One that is open, or whose end is being delivered.
+// Formats a transaction in the leader's table.
 [[nodiscard]] TransactionShown shown(const txn::Xid& xid, const txn::Transaction& transaction,
                                      const LeaderContext& leading);
-// One that has ended, as this node remembers it.
+// Formats a finished transaction from this node's cache.
 [[nodiscard]] TransactionShown shown(const RecentTransactions::Ended& ended);
-// One of which only the replicated state knows.
+// Formats a transaction that is known only from the replicated state.
 [[nodiscard]] TransactionShown shown(const txn::Decision& decision, const txn::ResourceNames& resources);
-// As it is on record in the log: one that was committed at that moment, and what an operator did to a branch of one.
+// Format log records: a commit decision, and a forced branch.
 [[nodiscard]] TransactionShown shown(const txn::Decide& decide, const std::string& name);
 [[nodiscard]] TransactionShown shown(const txn::Force& force);
-// One of which only this answer is known.
+// Formats a transaction of which only the outcome is known.
 [[nodiscard]] TransactionShown shown(const txn::Xid& xid, const txn::Answer& answer);
 
-// What an operator said about a branch.
 [[nodiscard]] wire::Forced shown(const txn::Forced& forced);
 
-// "3.2 days ahead of": how one clock stands to another.
+// Formats a clock skew, e.g. "3.2 days ahead of".
 [[nodiscard]] std::string distance(std::int64_t ahead_ms);
 
 }  // namespace vow::services

@@ -1,7 +1,8 @@
-// Who keeps what has ended on disk, for people: a port. Nothing is ever decided by it, and nobody waits for it.
+// Interface for storing completed transactions and sagas. The history is informational: no decision depends
+// on it, and no request waits for a write to it.
 //
-// It is told on the loop. What replicas apply reaches it on every node, with the number of the log's entry, so that an entry
-// that is applied again after a restart changes nothing. What is in no log, such as rollbacks, it is told by the leader.
+// All methods run on the loop. Replicated events arrive on every node with their log index, so that replay
+// after a restart is idempotent. Unreplicated events, such as rollbacks, arrive only on the leader.
 #pragma once
 
 #include <cstdint>
@@ -21,20 +22,20 @@ class History {
  public:
   virtual ~History() = default;
 
-  // To be called for each command. `bytes` are the same, as the log has them.
+  // Records an applied command. `bytes` is its encoding in the log.
   virtual void applied(Index, std::uint64_t /*at_ms*/, const machine::Command&, std::string_view /*bytes*/) {}
   virtual void ended(Index, const RecentSagas::Ended&) {}
-  // The state has come to this entry by a snapshot. What was applied on the way is not known here.
+  // Records a gap: a snapshot advanced the state to this index.
   virtual void skipped_to(Index, std::uint64_t /*at_ms*/) {}
 
-  // As leader.
+  // Leader only.
   virtual void rolled_back(const RecentTransactions::Ended&) {}
   virtual void attempted(const sagas::SagaId&, const std::string& /*name*/, const wire::AttemptShown&) {}
 
   // `done` is called on the loop.
   virtual void search(const wire::SearchHistory&, HistoryDone done) { done(wire::History()); }
 
-  // One that keeps nothing, as this class itself does.
+  // Returns a sink that discards everything.
   [[nodiscard]] static History& none() {
     static History nothing;
     return nothing;

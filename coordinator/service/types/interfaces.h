@@ -49,11 +49,11 @@ class TxnApi {
 class SagaApi {
  public:
   virtual ~SagaApi() = default;
-  // Returns the transactions in `among` that have a running saga.
+  // Returns the transactions in `request` that have a running saga.
   [[nodiscard]] virtual wire::Sagas running(const wire::Sagas& among) const = 0;
   // Appends a step to a dynamic saga. Responds when the step completes or the saga aborts, or after `wait_ms`.
   virtual void add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStandsDone done) = 0;
-  // Completes a dynamic saga, or aborts it with `undo` as the reason.
+  // Completes a dynamic saga, or aborts it if `abort_reason` is set.
   virtual void end_saga(const sagas::SagaId& saga, std::optional<std::string> undo, SagaStandsDone done) = 0;
   // Responds when the saga has ended, or after `wait_ms`.
   virtual void await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStandsDone done) = 0;

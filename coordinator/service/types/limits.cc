@@ -6,9 +6,9 @@ namespace vow::services {
 
 std::string words_of(const Limit& limit) {
   if (limit.standing() == Limit::Standing::reached)
-    return fmt::format("{} is reached: {} are in use, and requests that need more are refused", limit.setting,
+    return fmt::format("limit {} reached: {} in use; further requests are rejected", limit.setting,
                        limit.used);
-  return fmt::format("{} of {} ({}) are in use; beyond that, requests are refused", limit.used, limit.max,
+  return fmt::format("{} of {} in use ({}); requests are rejected at the limit", limit.used, limit.max,
                      limit.setting);
 }
 

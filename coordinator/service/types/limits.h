@@ -1,4 +1,4 @@
-// How near a leader is to the limits at which it refuses everyone, and when people should hear of it.
+// Usage of the limits at which a leader rejects requests, and warnings about them.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@ namespace vow::services {
 struct Limit {
   enum class Standing : std::uint8_t { far, near, reached };
 
-  std::string_view setting;  // of the configuration
+  std::string_view setting;  // name of the configuration setting
   std::size_t used = 0;
   std::size_t max = 1;
 
@@ -24,19 +24,19 @@ struct Limit {
   [[nodiscard]] double share() const { return static_cast<double>(used) / static_cast<double>(max); }
 };
 
-// One sentence on the limit, for people.
+// Returns a human-readable description of the limit's usage.
 [[nodiscard]] std::string words_of(const Limit& limit);
 
 class LimitWatch {
  public:
-  // Returns what is new: limits that have come near or are reached. A limit that comes and goes is reported
-  // once, until it has been away for a minute.
+  // Returns warnings for limits that are newly near or reached. A warning is repeated only after usage has
+  // stayed lower for a minute.
   [[nodiscard]] std::vector<std::string> look(const std::vector<Limit>& limits, std::uint64_t now_ms);
 
  private:
   struct Notice {
     Limit::Standing standing = Limit::Standing::far;
-    std::uint64_t since_ms = 0;  // when this was last true
+    std::uint64_t since_ms = 0;  // last time usage was at this level
   };
   std::map<std::string_view, Notice> notices_;
 };

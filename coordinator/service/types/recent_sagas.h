@@ -1,5 +1,5 @@
-// Sagas that have ended while this node ran, for people who ask what became of them. Every node has applied their end, so each
-// can tell. Their number and size are bounded: the oldest go first.
+// A cache of the sagas that finished while this node was running, kept on every node. It is bounded in count
+// and size, and evicts the oldest first.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@ class RecentSagas {
       ended_.pop_back();
     }
   }
-  // The latest first.
+  // Returns the sagas, newest first.
   [[nodiscard]] const std::deque<Ended>& all() const { return ended_; }
 
  private:

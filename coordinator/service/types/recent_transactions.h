@@ -1,6 +1,5 @@
-// What this node remembers of transactions that ended while it led: why, and with which branches. It is for
-// people, and for participants that ask when the replicated state has only one bit left. Its size is bounded:
-// the oldest transactions go first.
+// A bounded FIFO cache of the transactions that finished while this node was the leader. It serves operators,
+// and participants that query a decision after it has been compacted.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +19,7 @@ class RecentTransactions {
     txn::Answer answer;
     std::uint64_t at_ms = 0;
     std::vector<txn::OpenBranch> branches;
-    // For people, if they were told.
+    // For display, if the client provided them.
     std::string name{};
     std::string why{};
     txn::EventTime decided{};
@@ -29,13 +28,14 @@ class RecentTransactions {
   explicit RecentTransactions(std::size_t ended_max) : ended_max_(ended_max) { ended_.reserve(ended_max); }
 
   void add(Ended ended);
-  // Null if it is not remembered.
+  // Returns null if the transaction is not cached.
   [[nodiscard]] const Ended* find(const txn::Xid& xid) const;
-  // Whether that transaction was committed with this preparation; none if it is not remembered as committed.
+  // Returns whether the transaction committed with this preparation, or nothing if no commit is cached for
+  // it.
   [[nodiscard]] std::optional<bool> committed_with(const txn::Xid& xid,
                                                    const txn::Preparation& preparation) const;
   [[nodiscard]] std::size_t size() const { return ended_.size(); }
-  // 0: the one that ended last.
+  // Returns the entry at `index`, where 0 is the newest.
   [[nodiscard]] const Ended& latest(std::size_t nth) const {
     return ended_[(next_ + ended_.size() - 1 - nth) % ended_.size()];
   }
@@ -45,9 +45,9 @@ class RecentTransactions {
   void forget(const txn::Xid& xid, SlotIndex::Slot slot);
 
   std::size_t ended_max_;
-  std::vector<Ended> ended_;  // a ring, once it is full
-  std::size_t next_ = 0;      // where the next one goes
-  SlotIndex index_;           // of ended_; if an xid ended twice, of the later one
+  std::vector<Ended> ended_;  // ring buffer
+  std::size_t next_ = 0;      // next position to write
+  SlotIndex index_;           // into entries_; points to the later entry of a duplicate xid
 };
 
 }  // namespace vow::services

@@ -1,4 +1,4 @@
-// What clients and operators may ask of a coordinator, and what they are told.
+// Requests and responses of the coordinator's services.
 #pragma once
 
 #include <cstdint>
@@ -20,17 +20,17 @@
 
 namespace vow::services {
 
-// Why a request was not carried out, unless it is a question about a transaction. The request had no effect,
-// except that with `unknown` it may have had one.
+// The failure of a request. (Transaction outcomes use txn::Response instead.) The request had no effect,
+// unless the code is `unknown`.
 struct Problem {
   enum class Code : std::uint8_t {
-    ask_leader = 1,  // another node leads, at `leader` if that is known
-    not_ready = 2,   // nobody leads yet, or the leader is still starting: try again soon
-    overloaded = 3,  // a limit is reached: try again later
-    invalid = 4,     // `what` says why
-    no_session = 5,  // never opened in this term, or expired: open another
+    ask_leader = 1,  // another node is the leader; see `leader`
+    not_ready = 2,   // no leader yet, or the leader is starting; retry soon
+    overloaded = 3,  // a limit is reached; retry later
+    invalid = 4,     // see `message`
+    no_session = 5,  // expired, or not opened in this term; open a new session
     not_found = 6,
-    unknown = 7,  // it was proposed and may or may not take effect: ask again
+    unknown = 7,  // proposed, and may or may not take effect
   };
   Code code = Code::invalid;
   std::string what;
@@ -49,19 +49,19 @@ struct Served {
 };
 
 struct OpenSession {
-  std::string process;         // for people: "payments/7f3a@host"
-  std::vector<Served> serves;  // empty: it only begins transactions
-  std::uint64_t owner = 0;     // of sagas: drawn by the process, the same in all of its sessions
+  std::string process;         // for display, e.g. "payments/7f3a@host"
+  std::vector<Served> serves;  // empty if the client only initiates transactions
+  std::uint64_t owner = 0;     // saga owner ID: random, and shared by all sessions of the process
 };
 
-// What a client needs to create xids by itself.
+// The parameters that a client needs to generate xids locally.
 struct SessionOpened {
   txn::SessionNumber session;
   std::uint32_t cell = 0;
   std::uint32_t incarnation = 0;
   Term term;
-  std::uint64_t clock_ms = 0;          // the leader's term clock, now
-  std::uint32_t expires_after_ms = 0;  // of silence
+  std::uint64_t clock_ms = 0;          // current time of the leader's term clock
+  std::uint32_t expires_after_ms = 0;  // without a heartbeat
   std::uint32_t timeout_s_max = 0;
 };
 
@@ -75,42 +75,42 @@ using HistoryDone = Done<wire::History>;
 using wire::SagaStands;
 using SagaStandsDone = Done<SagaStands>;
 
-// What happened to a command. A command without a report is repeated, unless it is a saga's: see saga_service.h.
+// The result of a command. A command without a report is retried; see delivery.h for saga steps.
 struct Report {
   txn::Xid xid;
   WorkKey key;
   txn::Action action = txn::Action::commit;
-  bool done = false;       // finished, durably
-  std::string error;       // not done: why
-  bool elsewhere = false;  // not done, and this instance cannot do it: another one should
-  bool refused = false;    // a step of a saga: not done, and never will be
-  std::string output{};    // a step that is done: what it returns
+  bool done = false;       // the result is durable
+  std::string error;       // set on failure
+  bool elsewhere = false;  // on failure: this instance cannot execute the command, so another should
+  bool refused = false;    // saga step only: failed permanently and had no effect
+  std::string output{};    // result of a completed step
 };
 
 struct Poll {
   txn::SessionNumber session;
   std::uint32_t commands_max = 1000;
-  std::uint32_t wait_ms = 20'000;  // how long to wait for the first command
-  std::uint64_t over = 0;  // the number of its connection; 0: a connection whose closing is not reported
+  std::uint32_t wait_ms = 20'000;  // maximum wait for the first command
+  std::uint64_t over = 0;  // 0 if the closing of the connection is not reported
 };
 
-// What a participant is told of a saga's step that it is to do or undo.
+// The details that a participant needs to execute or compensate a saga step.
 struct StepToDo {
   std::string saga;
   std::string name;
   std::string input;        // JSON
-  bool may_refuse = false;  // then it promises that nothing of the step will happen
+  bool may_refuse = false;  // a refusal guarantees that the step has no effect
   bool may_be_undone = false;
-  bool by_hand = false;  // to undo: an operator has done it
+  bool by_hand = false;  // compensation only: an operator executed the step
   std::optional<std::string>
-      output{};  // to undo: what it returned; none: it is not on record that it was done
+      output{};  // compensation only: the step's output, if its completion is replicated
 };
 
 struct Command {
   txn::Action action = txn::Action::commit;
   txn::Xid xid;
   WorkKey key;
-  std::string resource;  // of a saga's step: who does it, "hotels/book"
+  std::string resource;  // for a saga step, its call, e.g. "hotels/book"
   std::uint32_t attempt = 1;
   std::optional<StepToDo> step{};
 };
@@ -125,69 +125,70 @@ using PollDone = Done<Polled>;
 struct Commit {
   txn::Xid xid;
   std::vector<txn::Preparation> named;
-  // Wait until every branch has confirmed, at most this long; 0: answer at the decision.
+  // Maximum wait for all branches to confirm. With 0, responds as soon as the transaction is decided.
   std::uint32_t wait_finished_ms = 0;
-  // They begin if, and only if, the transaction is committed.
+  // Sagas that start if and only if the transaction commits.
   std::vector<sagas::Definition> sagas{};
-  std::string name{};  // for people
-  // It is a step of a saga, or undoes one. So it is committed only if the saga still wants that.
+  std::string name{};  // for display
+  // Set if the transaction executes or compensates a saga step. It then commits only if the saga still needs
+  // that step.
   std::optional<sagas::StepDecided> step{};
 };
 
 struct Rollback {
   txn::Xid xid;
-  // Wait until every branch has undone its work, at most this long.
+  // Maximum wait for all branches to roll back.
   std::uint32_t wait_finished_ms = 0;
-  // For people.
+  // For display.
   std::string name{};
   std::string why{};
 };
 using AnswerDone = std::function<void(const txn::Answer&)>;
 
-// The interface file, thrift/client.thrift, defines what people are shown.
+// The display types are defined in thrift/client.thrift.
 using wire::BranchShown;
 using wire::ResourceShown;
 using wire::SagaShown;
 using wire::SessionShown;
 using wire::TransactionShown;
-// Its numbers are signed. Ours are far below 2^63.
+// Converts to Thrift's signed integer. All values are far below 2^63.
 template <class Number>
 [[nodiscard]] constexpr std::int64_t number(Number of) {
   return static_cast<std::int64_t>(of);
 }
 
 struct SagaFilter {
-  std::string state;  // empty: all
-  std::string name;   // empty: all
+  std::string state;  // empty matches all
+  std::string name;   // empty matches all
   std::size_t limit = 100;
   bool unfinished = false;
   sagas::SagaId after{};
 };
 
 struct TransactionFilter {
-  std::string state;     // empty: all
-  std::string resource;  // empty: all
+  std::string state;     // empty matches all
+  std::string resource;  // empty matches all
   std::size_t limit = 100;
   bool unfinished = false;
   txn::Xid after{};
 };
 
-// One figure for operators' monitoring. A histogram has `buckets`: upper bounds and how many fell below each.
+// A metric sample. The `buckets` of a histogram are upper bounds with cumulative counts.
 struct Metric {
   enum class Kind : std::uint8_t { counter, gauge, histogram };
-  std::string name;  // vow_..., its unit last
+  std::string name;  // vow_..., with the unit as suffix
   std::string help;
   Kind kind = Kind::gauge;
   std::map<std::string, std::string> labels;
-  double value = 0;  // histogram: the sum
+  double value = 0;  // the sum, for a histogram
   std::vector<std::pair<double, std::uint64_t>> buckets{};
 };
 
-// One condition that must hold for a node to be ready.
+// A readiness check.
 struct Check {
   std::string name;
   bool ok = false;
-  std::string detail;  // one sentence, for people
+  std::string detail;  // human-readable
 };
 
 using MemberAddresses = machine::MemberAddresses;

@@ -78,7 +78,7 @@ class Faults(WithCell):
             self.shop.do("sql SELECT pg_terminate_backend(pid, 9000) FROM pg_stat_activity WHERE datname = 'bank'")
 
         xid = self.purchase(shut_out)
-        page.sees("bank-db refuses to finish transactions: 1 branch has waited", "not currently accepting connections")
+        page.sees("bank-db is failing to finish transactions: 1 branch has waited", "not currently accepting connections")
         page.click("Participants")
         page.sees("bank-db", "failing", of="tbody tr:first-child")
         page.inspect("participants")
@@ -89,7 +89,7 @@ class Faults(WithCell):
             "Transaction purchase",
             "It is committed.",
             "committing fails",
-            "the next is",
+            "the next retry is in",
             "not currently accepting",
         )
         page.inspect("transaction-failing")
@@ -113,7 +113,7 @@ class Faults(WithCell):
         second(1, "export")
         second(2, "ledger", holding=[1])
         self.assertEqual(first(2, "export", holding=[1])["state"], "deadlock")
-        page.sees("transactions at a time wait for the row of item with id = 42 in stock-db.")
+        page.sees("transactions are waiting for the row of item with id = 42 in stock-db.")
         page.click("Who waits where")
         page.sees(
             "stock-db\tthe row of item with id = 42",
@@ -130,7 +130,7 @@ class Faults(WithCell):
     def test_node_lags(self):
         slow = self.cell.followers()[1]
         slow.network.delay = 3
-        page.sees(f"Node {slow.http} lags: it is", "entries behind\t")
+        page.sees(f"Node {slow.http} is lagging", "entries behind\t")
         slow.network.delay = 0
         self.heals()
 
@@ -308,7 +308,7 @@ class Outages(WithCell):
         others = [each for each in self.cell.nodes if each is not self.node]
         for each in others:
             each.process.send_signal(signal.SIGSTOP)
-        page.sees("No node is known to lead, so nothing can commit.")
+        page.sees("The cluster has no leader, so transactions cannot commit.")
         page.click("Transactions")
         page.sees("This view is not up to date")
         self.assertNotIn("No transaction", page.text())
@@ -317,7 +317,7 @@ class Outages(WithCell):
         page.sees("this browser reaches no other member", "How things are is not known")
         for each in others:
             each.process.send_signal(signal.SIGCONT)
-        page.sees("has moved", f"Node {self.node.http} does not answer.")
+        page.sees("has moved", f"Node {self.node.http} is unreachable.")
         self.node.start()
 
 

@@ -37,7 +37,7 @@ TEST(Replica, FindsAddressesInTheLogBeforeTheyAreApplied) {
   EXPECT_EQ(replica.machine().members().at(b).peer, "b:1");
 }
 
-TEST(Replica, SaysUpToWhereASnapshotHasTakenIt) {
+TEST(Replica, ReportsIndexOfAdoptedSnapshot) {
   Replica other;
   other.found({7, 1}, {});
   Replica replica;

@@ -1,5 +1,4 @@
-// Whatever sessions there are and whatever they had, a turn takes a bounded part of the work that their ends
-// make.
+// Tests that the work in one loop iteration is bounded, regardless of the number of sessions and commands.
 #include "tests/service/delivery/fixture.h"
 
 namespace vow::services {
@@ -17,13 +16,14 @@ class DeliveryBounds : public DeliveryTest {
     for (int i = 0; i < count; ++i) names.push_back("resource-" + std::to_string(i));
     return names;
   }
-  // Turns until there is nothing more to do. `left` says how much there is; a turn does no more than it may.
+  // Runs until idle and returns the number of iterations. Checks that `remaining` falls by at most the budget
+  // in each.
   template <class Orphans>
   int turns_until_done(Orphans left) {
     int turns = 0;
     for (std::size_t before = left(); delivery->has_more(); before = left()) {
       (void)take();
-      EXPECT_LE(before - left(), steps) << "in turn " << turns;
+      EXPECT_LE(before - left(), steps) << "in iteration " << turns;
       ++turns;
     }
     return turns;
@@ -31,7 +31,7 @@ class DeliveryBounds : public DeliveryTest {
   std::size_t queued_at(std::uint64_t nth) { return delivery->sessions(now).at(nth).queued; }
 };
 
-TEST_F(DeliveryBounds, AnInstanceThatGoesMovesNoneButTheLast) {
+TEST_F(DeliveryBounds, RemovingInstanceMovesOnlyTheLast) {
   for (std::uint64_t session = 1; session <= 5; ++session) open(session);
   delivery->close(txn::SessionNumber(1), now);
   std::vector<std::uint64_t> order;
@@ -42,7 +42,7 @@ TEST_F(DeliveryBounds, AnInstanceThatGoesMovesNoneButTheLast) {
   EXPECT_EQ(order, (std::vector<std::uint64_t>{5, 2, 3, 4}));
 }
 
-TEST_F(DeliveryBounds, SessionsThatExpireTogetherGoAFewAtATime) {
+TEST_F(DeliveryBounds, ExpiresSessionsIncrementally) {
   constexpr std::size_t count = 60;
   for (std::uint64_t session = 1; session <= count; ++session) open(session, resources(10));
   now += options.session_expires_ms;
@@ -53,15 +53,15 @@ TEST_F(DeliveryBounds, SessionsThatExpireTogetherGoAFewAtATime) {
   EXPECT_EQ(delivery->served_count(), 0u);
 }
 
-TEST_F(DeliveryBounds, OnlySoManyResourcesOfLostProcessesAreKeptForPeople) {
+TEST_F(DeliveryBounds, LimitsRetainedResourcesOfLostProcesses) {
   open(1, resources(2 * Resources::unused_max));
   now += options.session_expires_ms;
   delivery->tick(now);
   EXPECT_EQ(delivery->resource_count(), Resources::unused_max);
 }
 
-TEST_F(DeliveryBounds, WhatASessionHadIsPassedOnAPartAtATime) {
-  open(1, {});  // it serves nothing, and so has no limit to what it may have voted for
+TEST_F(DeliveryBounds, ReassignsOrphansIncrementally) {
+  open(1, {});  // serves no resource, so the assignment limit does not apply
   open(2);
   constexpr std::uint32_t count = 1'000;
   for (std::uint32_t i = 1; i <= count; ++i) instruct(commit_of(i, 1));
@@ -71,7 +71,7 @@ TEST_F(DeliveryBounds, WhatASessionHadIsPassedOnAPartAtATime) {
   EXPECT_EQ(queued_at(0), count);
 }
 
-TEST_F(DeliveryBounds, WhatWaitsIsGivenToANewSessionAPartAtATime) {
+TEST_F(DeliveryBounds, AssignsBacklogIncrementally) {
   constexpr std::uint32_t count = 1'000;
   for (std::uint32_t i = 1; i <= count; ++i) instruct(commit_of(i));
   open(1);
@@ -80,7 +80,7 @@ TEST_F(DeliveryBounds, WhatWaitsIsGivenToANewSessionAPartAtATime) {
   EXPECT_EQ(queued_at(0), count);
 }
 
-TEST_F(DeliveryBounds, WhatIsDueTogetherIsTriedAPartAtATime) {
+TEST_F(DeliveryBounds, RetriesIncrementally) {
   open(1);
   constexpr std::uint32_t count = 1'000;
   for (std::uint32_t i = 1; i <= count; ++i) instruct(commit_of(i, 1));
@@ -93,7 +93,7 @@ TEST_F(DeliveryBounds, WhatIsDueTogetherIsTriedAPartAtATime) {
   EXPECT_EQ(queued_at(0), count);
 }
 
-TEST_F(DeliveryBounds, ReportsThatAreOverdueTogetherArePassedOnAPartAtATime) {
+TEST_F(DeliveryBounds, ReassignsOverdueCommandsIncrementally) {
   open(1);
   open(2);
   constexpr std::uint32_t count = 1'000;
@@ -106,7 +106,7 @@ TEST_F(DeliveryBounds, ReportsThatAreOverdueTogetherArePassedOnAPartAtATime) {
   EXPECT_EQ(queued_at(1), count);
 }
 
-TEST_F(DeliveryBounds, ListsOfWhatSessionsServeNameNoMoreThanAllowed) {
+TEST_F(DeliveryBounds, LimitsListedResources) {
   constexpr std::size_t each = 1'000;
   constexpr std::size_t sessions = Delivery::served_shown_max / each + 2;
   const std::vector<std::string> names = resources(each);
@@ -121,8 +121,8 @@ TEST_F(DeliveryBounds, ListsOfWhatSessionsServeNameNoMoreThanAllowed) {
   EXPECT_EQ(listed + left_out, sessions * each);
 }
 
-// Those of pods, say, which each serve one of their own.
-TEST_F(DeliveryBounds, NamesOfResourcesThatWereOfUseAreNotKeptForEver) {
+// For example, one resource for each short-lived pod.
+TEST_F(DeliveryBounds, EvictsUnusedResources) {
   for (std::uint32_t i = 1; i <= 3'000; ++i) {
     const std::string name = "resource-" + std::to_string(i);
     open(i, {name});
@@ -134,7 +134,7 @@ TEST_F(DeliveryBounds, NamesOfResourcesThatWereOfUseAreNotKeptForEver) {
     while (delivery->has_more()) (void)take();
   }
   EXPECT_LE(delivery->resource_count(), 1'001U);
-  EXPECT_GE(delivery->resource_count(), 500U) << "some are for people to see";
+  EXPECT_GE(delivery->resource_count(), 500U) << "some are kept for diagnostics";
 }
 
 }  // namespace

@@ -1,12 +1,11 @@
-// What the delivery promises, one promise to a test.
+// Tests the basic guarantees of Delivery.
 #include "tests/service/delivery/fixture.h"
 
 namespace vow::services {
 namespace {
 
-// --- handing out
 
-TEST_F(DeliveryTest, ACommandSaysWhatIsToBeDone) {
+TEST_F(DeliveryTest, CommandHasAllFields) {
   open(1);
   instruct(commit_of(5, 1));
   const auto handed = commands(1);
@@ -18,7 +17,7 @@ TEST_F(DeliveryTest, ACommandSaysWhatIsToBeDone) {
   EXPECT_EQ(handed[0].attempt, 1u);
 }
 
-TEST_F(DeliveryTest, APollIsHeldUntilThereIsSomething) {
+TEST_F(DeliveryTest, HoldsPollUntilCommandArrives) {
   open(1);
   const PollToken token = poll(1);
   EXPECT_TRUE(take().polls.empty());
@@ -27,10 +26,10 @@ TEST_F(DeliveryTest, APollIsHeldUntilThereIsSomething) {
   const auto output = take();
   ASSERT_EQ(output.polls.size(), 1u);
   EXPECT_EQ(output.polls[0].token, token);
-  EXPECT_EQ(output.polls[0].commands.size(), 2u) << "what came in one turn goes in one answer";
+  EXPECT_EQ(output.polls[0].commands.size(), 2u) << "commands of one iteration share a response";
 }
 
-TEST_F(DeliveryTest, APollThatWaitedLongEnoughGetsNothing) {
+TEST_F(DeliveryTest, PollTimesOutEmpty) {
   open(1);
   const PollToken token = poll(1, 10, 300);
   pass(299);
@@ -43,7 +42,7 @@ TEST_F(DeliveryTest, APollThatWaitedLongEnoughGetsNothing) {
   EXPECT_TRUE(output.polls[0].commands.empty());
 }
 
-TEST_F(DeliveryTest, ASecondPollEndsTheFirstWithNothing) {
+TEST_F(DeliveryTest, SecondPollCompletesFirst) {
   open(1);
   const PollToken first = poll(1);
   const PollToken second = poll(1);
@@ -57,7 +56,7 @@ TEST_F(DeliveryTest, ASecondPollEndsTheFirstWithNothing) {
   EXPECT_EQ(output.polls[0].token, second);
 }
 
-TEST_F(DeliveryTest, WhoHasNoSessionIsToldSo) {
+TEST_F(DeliveryTest, RejectsPollOfUnknownSession) {
   const PollToken token = poll(9);
   const auto output = take();
   ASSERT_EQ(output.polls.size(), 1u);
@@ -65,14 +64,14 @@ TEST_F(DeliveryTest, WhoHasNoSessionIsToldSo) {
   EXPECT_EQ(output.polls[0].how, End::no_session);
 }
 
-TEST_F(DeliveryTest, APollGetsAsManyAsItAskedFor) {
+TEST_F(DeliveryTest, RespectsPollBatchSize) {
   open(1);
   for (std::uint32_t i = 1; i <= 5; ++i) instruct(commit_of(i, 1));
   EXPECT_EQ(sequences(1, 3), (Sequences{1, 2, 3}));
   EXPECT_EQ(sequences(1, 3), (Sequences{4, 5}));
 }
 
-TEST_F(DeliveryTest, ASessionHasNoMoreInFlightThanAllowed) {
+TEST_F(DeliveryTest, RespectsInFlightLimit) {
   options.in_flight_max = 2;
   restart();
   open(1);
@@ -86,9 +85,8 @@ TEST_F(DeliveryTest, ASessionHasNoMoreInFlightThanAllowed) {
   EXPECT_EQ(output.polls[0].commands.at(0).xid, xid_of(3));
 }
 
-// --- reports
 
-TEST_F(DeliveryTest, WhatIsDoneIsConfirmedOnce) {
+TEST_F(DeliveryTest, ConfirmsOnce) {
   open(1);
   instruct(commit_of(5, 1));
   const Command command = commands(1).at(0);
@@ -100,14 +98,14 @@ TEST_F(DeliveryTest, WhatIsDoneIsConfirmedOnce) {
   EXPECT_EQ(stock().done, 1u);
 }
 
-TEST_F(DeliveryTest, WhatIsDoneIsBelievedFromWhomeverItComes) {
+TEST_F(DeliveryTest, AcceptsSuccessFromAnySession) {
   instruct(commit_of(5));
   open(1);
   report(8, done({txn::Action::commit, xid_of(5), preparation_of("a"), "stock", 1}));
-  EXPECT_EQ(take().confirmed.size(), 1u) << "its initiator may do its own branches without being told";
+  EXPECT_EQ(take().confirmed.size(), 1u) << "an initiator may finish its own branches without a command";
 }
 
-TEST_F(DeliveryTest, WhatIsNotReportedOnGoesAgain) {
+TEST_F(DeliveryTest, RetriesAfterReportTimeout) {
   open(1);
   instruct(commit_of(5, 1));
   EXPECT_EQ(commands(1).at(0).attempt, 1u);
@@ -120,7 +118,7 @@ TEST_F(DeliveryTest, WhatIsNotReportedOnGoesAgain) {
   EXPECT_NE(progress(5).last_error.find("did not report within 5000 ms"), std::string::npos);
 }
 
-TEST_F(DeliveryTest, ALateReportStillCounts) {
+TEST_F(DeliveryTest, AcceptsLateSuccess) {
   open(1);
   open(2);
   instruct(commit_of(5, 1));
@@ -131,7 +129,7 @@ TEST_F(DeliveryTest, ALateReportStillCounts) {
   EXPECT_EQ(take().confirmed.size(), 1u);
 }
 
-TEST_F(DeliveryTest, ALateFailureDoesNot) {
+TEST_F(DeliveryTest, IgnoresLateFailure) {
   open(1);
   open(2);
   instruct(commit_of(5, 1));
@@ -143,7 +141,7 @@ TEST_F(DeliveryTest, ALateFailureDoesNot) {
   EXPECT_EQ(progress(5).session, txn::SessionNumber(2));
 }
 
-TEST_F(DeliveryTest, ARepeatedInstructionChangesNothing) {
+TEST_F(DeliveryTest, EnqueueIsIdempotent) {
   open(1);
   instruct(commit_of(5, 1));
   (void)commands(1);
@@ -152,7 +150,7 @@ TEST_F(DeliveryTest, ARepeatedInstructionChangesNothing) {
   EXPECT_EQ(delivery->undelivered(), 1u);
 }
 
-TEST_F(DeliveryTest, TwoPreparationsOfABranchAreToldApart) {
+TEST_F(DeliveryTest, DistinguishesPreparationsOfBranch) {
   open(1);
   txn::Instruction other = commit_of(5, 1);
   other.preparation = preparation_of("a", 8);
@@ -167,24 +165,23 @@ TEST_F(DeliveryTest, TwoPreparationsOfABranchAreToldApart) {
   EXPECT_EQ(progress(5).place, Place::in_flight);
 }
 
-// --- prepare
 
 txn::Instruction prepare_of(std::uint32_t sequence, std::uint64_t voter) {
   return {txn::Action::prepare, xid_of(sequence), preparation_of("a", 0), "stock", txn::SessionNumber(voter)};
 }
 
-TEST_F(DeliveryTest, TheEndTakesThePlaceOfPrepare) {
+TEST_F(DeliveryTest, CommitReplacesPrepare) {
   open(1);
   instruct(prepare_of(5, 1));
   const Command prepare = commands(1).at(0);
   instruct(commit_of(5, 1));
-  EXPECT_EQ(delivery->undelivered(), 1u) << "its nonce is new, it is the same branch";
+  EXPECT_EQ(delivery->undelivered(), 1u) << "same branch with a new nonce";
   report(1, done(prepare));
-  EXPECT_TRUE(take().confirmed.empty()) << "having prepared is not having committed";
+  EXPECT_TRUE(take().confirmed.empty()) << "a prepare report does not confirm a commit";
   EXPECT_EQ(commands(1).at(0).action, txn::Action::commit);
 }
 
-TEST_F(DeliveryTest, RollingBackWhatNeverVotedTakesThePlaceOfPrepare) {
+TEST_F(DeliveryTest, RollbackReplacesPrepare) {
   open(1);
   instruct(prepare_of(5, 1));
   const Command prepare = commands(1).at(0);
@@ -199,7 +196,7 @@ TEST_F(DeliveryTest, RollingBackWhatNeverVotedTakesThePlaceOfPrepare) {
   EXPECT_EQ(take().confirmed.at(0).action, txn::Action::rollback);
 }
 
-TEST_F(DeliveryTest, NothingTurnsACommitIntoARollback) {
+TEST_F(DeliveryTest, CommitNeverBecomesRollback) {
   make_checks_throw();
   instruct(commit_of(5));
   txn::Instruction rollback = commit_of(5);
@@ -207,9 +204,8 @@ TEST_F(DeliveryTest, NothingTurnsACommitIntoARollback) {
   EXPECT_THROW(instruct(rollback), CheckFailed);
 }
 
-// --- endings
 
-TEST_F(DeliveryTest, AForgottenTransactionIsNotDeliveredFromAnywhere) {
+TEST_F(DeliveryTest, CancelsCommandsInEveryState) {
   open(1);
   for (std::uint32_t i = 1; i <= 4; ++i) instruct(commit_of(i, 1));
   (void)commands(1, 1);
@@ -228,7 +224,7 @@ TEST_F(DeliveryTest, AForgottenTransactionIsNotDeliveredFromAnywhere) {
   EXPECT_TRUE(take().confirmed.empty());
 }
 
-TEST_F(DeliveryTest, OneBranchMayBeForgottenAlone) {
+TEST_F(DeliveryTest, CancelsSingleBranch) {
   instruct(commit_of(5));
   txn::Instruction other = commit_of(5);
   other.preparation = preparation_of("b");
@@ -238,7 +234,7 @@ TEST_F(DeliveryTest, OneBranchMayBeForgottenAlone) {
   EXPECT_TRUE(delivery->progress_of(xid_of(5), preparation_of("b")).has_value());
 }
 
-TEST_F(DeliveryTest, ClosingASessionEndsItsPoll) {
+TEST_F(DeliveryTest, ClosingSessionCompletesPoll) {
   open(1);
   const PollToken token = poll(1);
   delivery->close(txn::SessionNumber(1), now);
@@ -248,7 +244,7 @@ TEST_F(DeliveryTest, ClosingASessionEndsItsPoll) {
   EXPECT_EQ(output.polls[0].how, End::ended);
 }
 
-TEST_F(DeliveryTest, TheEndTellsThoseWhoPoll) {
+TEST_F(DeliveryTest, ShutdownCompletesPolls) {
   open(1);
   open(2);
   const PollToken token = poll(2);
@@ -263,7 +259,7 @@ TEST_F(DeliveryTest, TheEndTellsThoseWhoPoll) {
   EXPECT_EQ(delivery->session_count(), 0u);
 }
 
-TEST_F(DeliveryTest, WhatNobodyUsesIsNotShown) {
+TEST_F(DeliveryTest, OmitsUnusedResources) {
   open(1, {"typo"});
   EXPECT_EQ(delivery->resources(now).size(), 1u);
   delivery->close(txn::SessionNumber(1), now);

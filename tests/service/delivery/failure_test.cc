@@ -1,4 +1,4 @@
-// What becomes of a command whose participant fails or falls silent.
+// Tests delivery to participants that fail, disconnect or time out.
 #include "tests/service/delivery/fixture.h"
 
 namespace vow::services {
@@ -6,9 +6,8 @@ namespace {
 
 using DeliveryFailure = DeliveryTest;
 
-// --- failing
 
-TEST_F(DeliveryFailure, AFailedBranchIsShownAndBacksOff) {
+TEST_F(DeliveryFailure, FailedCommandBacksOff) {
   open(1);
   instruct(commit_of(5, 1));
   report(1, failed(commands(1).at(0), "database is down"));
@@ -26,7 +25,7 @@ TEST_F(DeliveryFailure, AFailedBranchIsShownAndBacksOff) {
   EXPECT_EQ(stock().failing, 0u);
 }
 
-TEST_F(DeliveryFailure, ABranchThatFailsForEverDelaysNoOther) {
+TEST_F(DeliveryFailure, FailingCommandDoesNotDelayOthers) {
   open(1);
   instruct(commit_of(1, 1));
   std::uint32_t attempts = 0;
@@ -51,25 +50,24 @@ TEST_F(DeliveryFailure, ABranchThatFailsForEverDelaysNoOther) {
   EXPECT_GT(attempts, 8u);
 }
 
-TEST_F(DeliveryFailure, AnOperatorMayRetryNow) {
+TEST_F(DeliveryFailure, RetryEndsBackoff) {
   open(1);
   instruct(commit_of(5, 1));
   report(1, failed(commands(1).at(0), "database is down"));
   EXPECT_TRUE(delivery->retry(xid_of(5), now));
   EXPECT_EQ(sequences(1), Sequences{5});
-  EXPECT_FALSE(delivery->retry(xid_of(6), now)) << "nothing of it is here";
+  EXPECT_FALSE(delivery->retry(xid_of(6), now)) << "no pending commands";
 }
 
-TEST_F(DeliveryFailure, AnErrorIsKeptUpToItsLimit) {
+TEST_F(DeliveryFailure, TruncatesError) {
   open(1);
   instruct(commit_of(5, 1));
   report(1, failed(commands(1).at(0), std::string(100'000, 'x')));
   EXPECT_EQ(progress(5).last_error.size(), options.error_size_max);
 }
 
-// --- closed connections
 
-TEST_F(DeliveryFailure, WhatACutOffSessionHadGoesToOthersWithinASecond) {
+TEST_F(DeliveryFailure, ReassignsWithinSecondOfDisconnect) {
   open(1);
   poll(1);
   instruct(commit_of(5, 1));
@@ -84,7 +82,7 @@ TEST_F(DeliveryFailure, WhatACutOffSessionHadGoesToOthersWithinASecond) {
   EXPECT_EQ(sequences(2), Sequences{5});
 }
 
-TEST_F(DeliveryFailure, ACutOffSessionThatPollsAgainKeepsWhatItHas) {
+TEST_F(DeliveryFailure, ReconnectedSessionKeepsCommands) {
   open(1);
   poll(1);
   instruct(commit_of(5, 1));
@@ -92,7 +90,7 @@ TEST_F(DeliveryFailure, ACutOffSessionThatPollsAgainKeepsWhatItHas) {
   ASSERT_EQ(had.size(), 1u);
   delivery->cut_off(txn::SessionNumber(1), 1, now);
   pass(900);
-  poll(1, 1'000, 100, 2);  // answered with nothing after that
+  poll(1, 1'000, 100, 2);  // times out without commands
   (void)take();
   pass(3'000);
   EXPECT_TRUE(delivery->has_session(txn::SessionNumber(1)));
@@ -101,20 +99,19 @@ TEST_F(DeliveryFailure, ACutOffSessionThatPollsAgainKeepsWhatItHas) {
   EXPECT_EQ(delivery->undelivered(), 0u);
 }
 
-TEST_F(DeliveryFailure, AConnectionThatASessionHasLeftMayClose) {
+TEST_F(DeliveryFailure, IgnoresCloseOfOldConnection) {
   open(1);
   poll(1, 1'000, 20'000, 1);
   const PollToken held = poll(1, 1'000, 20'000, 2);
   (void)take();
   delivery->cut_off(txn::SessionNumber(1), 1, now);
   pass(5'000);
-  EXPECT_TRUE(take().polls.empty()) << "its poll " << held.value() << " is held on";
+  EXPECT_TRUE(take().polls.empty()) << "its poll " << held.value() << " is still pending";
   EXPECT_TRUE(delivery->has_session(txn::SessionNumber(1)));
 }
 
-// --- silence
 
-TEST_F(DeliveryFailure, ASilentSessionExpiresAndWhatItHadGoesToOthers) {
+TEST_F(DeliveryFailure, ReassignsCommandsOfExpiredSession) {
   open(1);
   instruct(commit_of(5, 1));
   instruct(commit_of(6, 1));
@@ -128,7 +125,7 @@ TEST_F(DeliveryFailure, ASilentSessionExpiresAndWhatItHadGoesToOthers) {
   EXPECT_EQ(sequences(2), (Sequences{5, 6}));
 }
 
-TEST_F(DeliveryFailure, AHeldPollIsASignOfLifeForAsLongAsItIsHeld) {
+TEST_F(DeliveryFailure, PendingPollCountsAsHeartbeat) {
   open(1);
   poll(1, 10, 30'000);
   pass(30'000 + options.session_expires_ms - 1);
@@ -137,14 +134,14 @@ TEST_F(DeliveryFailure, AHeldPollIsASignOfLifeForAsLongAsItIsHeld) {
   EXPECT_FALSE(delivery->has_session(txn::SessionNumber(1)));
 }
 
-TEST_F(DeliveryFailure, NoPollIsHeldForEver) {
+TEST_F(DeliveryFailure, CapsPollWait) {
   open(1);
   poll(1, 10, 4'000'000'000u);
   pass(options.poll_wait_ms_max);
   EXPECT_EQ(take().polls.size(), 1u);
 }
 
-TEST_F(DeliveryFailure, ReportsKeepASessionAliveOnlyWhileTheySaySomethingNew) {
+TEST_F(DeliveryFailure, DuplicateReportIsNotHeartbeat) {
   open(1);
   instruct(commit_of(5, 1));
   const Command command = commands(1).at(0);
@@ -155,10 +152,10 @@ TEST_F(DeliveryFailure, ReportsKeepASessionAliveOnlyWhileTheySaySomethingNew) {
   report(1, done(command));
   pass(2'000);
   EXPECT_FALSE(delivery->has_session(txn::SessionNumber(1)))
-      << "who never polls again must not keep what is queued for it";
+      << "a session that stops polling must not keep its commands";
 }
 
-TEST_F(DeliveryFailure, ASessionExpiresAfterTenSecondsOfSilence) {
+TEST_F(DeliveryFailure, SessionExpiresAfterTenSeconds) {
   open(1);
   pass(9'999);
   EXPECT_TRUE(delivery->has_session(txn::SessionNumber(1)));

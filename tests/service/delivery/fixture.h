@@ -1,4 +1,4 @@
-// One delivery, a clock, and short ways to poll, report and look.
+// Fixture with a Delivery, a virtual clock, and helpers to poll and report.
 #pragma once
 
 #include <algorithm>
@@ -27,7 +27,7 @@ class DeliveryTest : public ::testing::Test {
   void report(std::uint64_t session, const Report& report) {
     delivery->report(txn::SessionNumber(session), report, now);
   }
-  // Polls and leaves it; take() has the answers. The token says whose poll it is.
+  // Starts a poll, whose result take() returns. The token encodes the session.
   PollToken poll(std::uint64_t session, std::uint32_t commands_max = 1'000, std::uint32_t wait_ms = 20'000,
                  std::uint64_t over = 1) {
     const PollToken token(session * polls_of_a_session + polls[session]++);
@@ -39,7 +39,8 @@ class DeliveryTest : public ::testing::Test {
     delivery->check_invariants();
     return output;
   }
-  // The commands that are there for a session: what its held poll gets, or another poll, which stays held.
+  // Returns the commands available to a session. Starts a poll if needed, which stays pending if there are
+  // none.
   std::vector<Command> commands(std::uint64_t session, std::uint32_t commands_max = 1'000) {
     for (int n = 0; n < 2; ++n) {
       if (n == 1) poll(session, commands_max);

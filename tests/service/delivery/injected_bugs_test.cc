@@ -1,4 +1,4 @@
-// The random world catches these mistakes.
+// Checks that the randomized model detects injected bugs.
 #include <gtest/gtest.h>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -7,7 +7,7 @@
 namespace vow::services {
 namespace {
 
-// Whether some of a few worlds breaks a promise.
+// Returns true if any of a few seeds violates an invariant.
 bool is_caught() {
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     try {
@@ -21,19 +21,19 @@ bool is_caught() {
   return false;
 }
 
-class PlantedDelivery : public ::testing::TestWithParam<const char*> {
+class DeliveryInjectedBug : public ::testing::TestWithParam<const char*> {
  protected:
-  PlantedDelivery() { make_checks_throw(); }
-  ~PlantedDelivery() override { bugs::active = nullptr; }
+  DeliveryInjectedBug() { make_checks_throw(); }
+  ~DeliveryInjectedBug() override { bugs::active = nullptr; }
 };
 
-TEST_P(PlantedDelivery, IsCaught) {
+TEST_P(DeliveryInjectedBug, IsCaught) {
   EXPECT_FALSE(is_caught()) << "without the bug";
   bugs::active = GetParam();
   EXPECT_TRUE(is_caught());
 }
 
-INSTANTIATE_TEST_SUITE_P(Bugs, PlantedDelivery,
+INSTANTIATE_TEST_SUITE_P(Bugs, DeliveryInjectedBug,
                          ::testing::Values("cut_off_unheard", "overdue_reports_awaited",
                                            "report_of_another_action_counts"),
                          [](const auto& bug) { return std::string(bug.param); });

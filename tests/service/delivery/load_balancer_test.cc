@@ -12,14 +12,14 @@ namespace {
 
 class BalancingTest : public ::testing::Test {
  protected:
-  // Instances 1, 2, ... each of a process of its own.
+  // Creates instances 1, 2, ..., each in its own process.
   void instances_with_weights(const std::vector<std::uint32_t>& weights) {
     loads.resize(weights.size());
     for (std::size_t i = 0; i < weights.size(); ++i) {
       instances.push_back({txn::SessionNumber(i + 1), weights[i], 0, 1000 + i, &loads[i]});
     }
   }
-  // How often each session is picked. Nothing is given to them.
+  // Counts the picks of each session, without changing any load.
   std::map<std::uint64_t, int> picks(Balancer& balancer, int count) {
     std::map<std::uint64_t, int> counted;
     for (int i = 0; i < count; ++i) ++counted[pick(balancer, static_cast<std::uint32_t>(i))];
@@ -36,34 +36,34 @@ class BalancingTest : public ::testing::Test {
 
 using Counts = std::map<std::uint64_t, int>;
 
-TEST_F(BalancingTest, RoundRobinGivesEachItsTurn) {
+TEST_F(BalancingTest, RoundRobinIsEven) {
   instances_with_weights({1, 1, 1});
   const auto balancer = make(Policy::round_robin);
   EXPECT_EQ(picks(*balancer, 300), (Counts{{1, 100}, {2, 100}, {3, 100}}));
 }
 
-TEST_F(BalancingTest, RoundRobinGoesOnWhereItWasWhenAnInstanceGoes) {
+TEST_F(BalancingTest, RoundRobinContinuesAfterRemoval) {
   instances_with_weights({1, 1, 1});
   const auto balancer = make(Policy::round_robin);
   EXPECT_EQ(pick(*balancer, 0), 1u);
   EXPECT_EQ(pick(*balancer, 0), 2u);
   instances.erase(instances.begin() + 1);
-  EXPECT_EQ(pick(*balancer, 0), 3u) << "who has the place of the one that has gone";
+  EXPECT_EQ(pick(*balancer, 0), 3u) << "the successor of the removed instance";
   EXPECT_EQ(pick(*balancer, 0), 1u);
   instances.pop_back();
   EXPECT_EQ(pick(*balancer, 0), 1u);
 }
 
-TEST_F(BalancingTest, WeightsAreShares) {
+TEST_F(BalancingTest, WeightedIsProportional) {
   instances_with_weights({1, 3, 0});
   const auto balancer = make(Policy::weighted);
   const Counts counted = picks(*balancer, 40'000);
   EXPECT_NEAR(counted.at(1), 10'000, 500);
   EXPECT_NEAR(counted.at(2), 30'000, 500);
-  EXPECT_FALSE(counted.contains(3)) << "who wants nothing gets nothing";
+  EXPECT_FALSE(counted.contains(3)) << "weight 0 is never picked";
 }
 
-TEST_F(BalancingTest, WeightsOfZeroAloneAreAllAlike) {
+TEST_F(BalancingTest, AllZeroWeightsAreUniform) {
   instances_with_weights({0, 0});
   const auto balancer = make(Policy::weighted);
   EXPECT_NEAR(picks(*balancer, 10'000).at(1), 5'000, 300);
@@ -75,7 +75,7 @@ TEST_F(BalancingTest, RandomIsEven) {
   for (const auto& [session, count] : picks(*balancer, 40'000)) EXPECT_NEAR(count, 10'000, 500) << session;
 }
 
-TEST_F(BalancingTest, LeastOutstandingPicksTheIdlestAndAmongEqualsByTurns) {
+TEST_F(BalancingTest, LeastOutstandingRotatesAmongTies) {
   instances_with_weights({1, 1, 1});
   loads[0].outstanding = 5;
   loads[1].outstanding = 2;
@@ -86,7 +86,7 @@ TEST_F(BalancingTest, LeastOutstandingPicksTheIdlestAndAmongEqualsByTurns) {
   EXPECT_EQ(picks(*balancer, 100), (Counts{{1, 100}}));
 }
 
-TEST_F(BalancingTest, LeastLatencyPicksWhoWouldBeThroughFirst) {
+TEST_F(BalancingTest, LeastLatencyAccountsForQueue) {
   instances_with_weights({1, 1});
   loads[0].latency_ms = 10;
   loads[1].latency_ms = 100;
@@ -96,22 +96,22 @@ TEST_F(BalancingTest, LeastLatencyPicksWhoWouldBeThroughFirst) {
   EXPECT_EQ(picks(*balancer, 10), (Counts{{2, 10}})) << "21 times 10 ms is longer than once 100 ms";
 }
 
-TEST_F(BalancingTest, LatencyFollowsWhatIsMeasured) {
+TEST_F(BalancingTest, LatencyIsMovingAverage) {
   Load load;
   for (int i = 0; i < 50; ++i) load.took(80);
   EXPECT_NEAR(load.latency_ms, 80, 1);
   load.took(8'000);
-  EXPECT_LT(load.latency_ms, 1'100) << "one bad moment is not the rule";
+  EXPECT_LT(load.latency_ms, 1'100) << "an outlier is smoothed";
   for (int i = 0; i < 50; ++i) load.took(4);
   EXPECT_NEAR(load.latency_ms, 4, 2);
 }
 
-TEST_F(BalancingTest, ConsistentHashKeepsATransactionWithItsInstance) {
+TEST_F(BalancingTest, ConsistentHashIsStable) {
   instances_with_weights({1, 1, 1});
   EXPECT_EQ(pick(*make(Policy::consistent_hash), 5), pick(*make(Policy::consistent_hash), 5));
 }
 
-TEST_F(BalancingTest, ConsistentHashMovesOnlyTheShareOfWhoGoes) {
+TEST_F(BalancingTest, ConsistentHashMovesOnlyRemovedShare) {
   instances_with_weights(std::vector<std::uint32_t>(10, 1));
   const auto balancer = make(Policy::consistent_hash);
   constexpr std::uint32_t count = 10'000;
@@ -127,7 +127,7 @@ TEST_F(BalancingTest, ConsistentHashMovesOnlyTheShareOfWhoGoes) {
   EXPECT_NEAR(moved, count / 10, 150);
 }
 
-TEST_F(BalancingTest, ConsistentHashKnowsAProcessAgainInItsNextSession) {
+TEST_F(BalancingTest, ConsistentHashIsStableAcrossSessions) {
   instances_with_weights({1, 1, 1});
   const auto balancer = make(Policy::consistent_hash);
   std::vector<std::uint64_t> before;
@@ -140,14 +140,14 @@ TEST_F(BalancingTest, ConsistentHashKnowsAProcessAgainInItsNextSession) {
   }
 }
 
-TEST_F(BalancingTest, ConsistentHashSharesAmongProcessesOfOneName) {
+TEST_F(BalancingTest, ConsistentHashSplitsAmongEqualNames) {
   instances_with_weights({1, 1});
   instances[1].process = instances[0].process;
   const auto balancer = make(Policy::consistent_hash);
   EXPECT_NEAR(picks(*balancer, 10'000).at(1), 5'000, 300);
 }
 
-TEST(PolicyNames, AreReadAsTheyArePrinted) {
+TEST(PolicyNames, RoundTrip) {
   for (const Policy policy : {Policy::round_robin, Policy::weighted, Policy::random,
                               Policy::least_outstanding, Policy::consistent_hash, Policy::least_latency}) {
     EXPECT_EQ(policy_named(name(policy)), policy);

@@ -79,7 +79,7 @@ void DeliveryWorld::settle() {
   const std::uint64_t until = now_ + 600'000;
   const auto is_left = [](const auto& entry) { return !entry.second.poisoned; };
   while (std::any_of(told_.begin(), told_.end(), is_left)) {
-    VOW_CHECK(now_ < until, "of {} commands some that an instance would do are not done after 10 min",
+    VOW_CHECK(now_ < until, "of {} commands pending, some executable ones are unconfirmed after 10 min",
               told_.size());
     for (auto& [session, process] : processes_) {
       if (!process.polling) poll(session, process);
@@ -95,7 +95,7 @@ void DeliveryWorld::settle() {
 }
 
 void DeliveryWorld::pass(std::uint64_t ms) {
-  // What the sessions hold may be given to others from now on, and what was sent before counts before.
+  // Collect the output first, so that it is attributed to the time before the tick.
   take();
   now_ += ms;
   delivery_.tick(now_);
@@ -105,7 +105,7 @@ void DeliveryWorld::pass(std::uint64_t ms) {
   }
   for (const auto& [session, process] : processes_) {
     const bool is_gone = process.cut_off_at && *process.cut_off_at + options_.cut_off_expires_ms <= now_;
-    VOW_CHECK(!is_gone || !delivery_.has_session(session), "session {} is cut off and still waited for",
+    VOW_CHECK(!is_gone || !delivery_.has_session(session), "session {} did not expire after disconnecting",
               session.value());
   }
   for (auto at = processes_.begin(); at != processes_.end();) {
@@ -123,9 +123,9 @@ void DeliveryWorld::take() {
   for (const Delivery::Answered& answered : output.polls) take(answered);
   for (const Delivery::Confirmed& confirmed : output.confirmed) {
     const auto at = told_.find(name_of(confirmed.xid, confirmed.preparation));
-    VOW_CHECK(at != told_.end(), "{} was confirmed that is not to be delivered", to_string(confirmed.xid));
+    VOW_CHECK(at != told_.end(), "{} was confirmed but is not pending", to_string(confirmed.xid));
     VOW_CHECK(at->second.reported_done && at->second.instruction.action == confirmed.action,
-              "{} was confirmed, and nobody did it", to_string(confirmed.xid));
+              "{} was confirmed without a success report", to_string(confirmed.xid));
     told_.erase(at);
     ++seen_.confirmed;
   }
@@ -133,7 +133,7 @@ void DeliveryWorld::take() {
 
 void DeliveryWorld::take(const Delivery::Answered& answered) {
   const auto at = polls_.find(answered.token);
-  VOW_CHECK(at != polls_.end(), "poll {} was answered twice", answered.token.value());
+  VOW_CHECK(at != polls_.end(), "poll {} was completed twice", answered.token.value());
   const txn::SessionNumber session = at->second;
   polls_.erase(at);
   const auto process = processes_.find(session);
@@ -147,12 +147,12 @@ void DeliveryWorld::take(const Delivery::Answered& answered) {
 
 void DeliveryWorld::take_command(txn::SessionNumber session, const Command& command) {
   Told* told = find(command);
-  VOW_CHECK(told != nullptr, "{} was handed out that is not to be delivered", to_string(command.xid));
+  VOW_CHECK(told != nullptr, "{} was dispatched but is not pending", to_string(command.xid));
   VOW_CHECK(told->instruction.resource == command.resource, "a command for {} names {}",
             told->instruction.resource, command.resource);
   VOW_CHECK(command.attempt == told->attempts + 1, "attempt {} came after {}", command.attempt,
             told->attempts);
-  VOW_CHECK(now_ >= told->not_before_ms, "it was tried again {} ms too early", told->not_before_ms - now_);
+  VOW_CHECK(now_ >= told->not_before_ms, "retried {} ms too early", told->not_before_ms - now_);
   if (told->last && !told->last->given_back && delivery_.has_session(told->last->session)) {
     VOW_CHECK(told->last->since_ms + options_.report_timeout_ms <= now_,
               "sessions {} and {} have the same command", told->last->session.value(), session.value());
@@ -189,7 +189,7 @@ void DeliveryWorld::instruct() {
   }
 }
 
-// A branch that was to prepare is to end.
+// Replaces a pending prepare with a commit or rollback.
 void DeliveryWorld::supersede() {
   take();
   for (auto at = told_.begin(); at != told_.end(); ++at) {
@@ -249,7 +249,7 @@ void DeliveryWorld::poll(txn::SessionNumber session, Process& process) {
                  token, now_);
 }
 
-// On one command of those it has, in its manner; and at times on it once more, or on what it never had.
+// Reports on one command according to the process's behavior, sometimes twice.
 void DeliveryWorld::report(txn::SessionNumber session, Process& process) {
   if (process.in_hand.empty()) return;
   const Command command = process.in_hand.back();
@@ -282,7 +282,7 @@ void DeliveryWorld::send(txn::SessionNumber session, const Command& command, boo
   if (process != processes_.end() && process->second.cut_off_at) process->second.cut_off_at = now_;
 }
 
-// Perhaps of a connection that it has left.
+// Closes a random connection, which may be one that the session no longer uses.
 void DeliveryWorld::cut_off(txn::SessionNumber session) {
   const std::uint64_t over = random_.between(1, 3);
   delivery_.cut_off(session, over, now_);
@@ -297,7 +297,7 @@ void DeliveryWorld::check() {
   std::size_t left = 0;
   for (const auto& [name, told] : told_) {
     const auto shown = delivery_.progress_of(told.instruction.xid, told.instruction.preparation);
-    // Done, and not taken out yet.
+    // Confirmed, but the output has not been collected yet.
     if (!shown && told.reported_done) continue;
     VOW_CHECK(shown.has_value(), "{} is lost", to_string(told.instruction.xid));
     VOW_CHECK(shown->next_attempt_in_ms <= options_.backoff.cap_ms, "the next attempt is in {} ms",
@@ -305,7 +305,7 @@ void DeliveryWorld::check() {
     if (shown->place == Place::waiting) ++seen_.waited;
     ++left;
   }
-  VOW_CHECK(left == delivery_.undelivered(), "{} are to be delivered, and it has {}", left,
+  VOW_CHECK(left == delivery_.undelivered(), "expected {} pending commands, found {}", left,
             delivery_.undelivered());
 }
 

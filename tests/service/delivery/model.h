@@ -1,6 +1,6 @@
-// A world of participants that come, go, poll, do, fail, lie silent and repeat themselves, around one
-// delivery; and a plain list of what it was told, against which every command and confirmation is held. A
-// failed VOW_CHECK is a broken promise: tests make checks throw.
+// A randomized model of unreliable participants around one Delivery. Every command and confirmation is
+// checked against a reference list of the enqueued commands. Violations fail a VOW_CHECK, which the tests
+// turn into an exception.
 #pragma once
 
 #include <cstdint>
@@ -18,13 +18,13 @@ class DeliveryWorld {
  public:
   explicit DeliveryWorld(std::uint64_t seed);
 
-  // Anything may happen.
+  // Runs random steps, including faults.
   void disturb(int steps);
-  // Nothing new is instructed. One instance of each resource keeps polling and succeeds; those that there are
-  // go on as badly as they can. All must be confirmed in time, but for what is poisoned.
+  // Stops enqueuing and adds a healthy instance of each resource, while the existing ones keep misbehaving.
+  // Checks that all commands except poisoned ones are confirmed in time.
   void settle();
 
-  // What occurred, so that a test can say that it was not blind.
+  // Event counts, with which tests verify their coverage.
   struct Seen {
     std::uint64_t confirmed = 0;
     std::uint64_t repeated = 0;
@@ -50,8 +50,8 @@ class DeliveryWorld {
     txn::Instruction instruction;
     std::uint32_t attempts = 0;
     std::optional<Hand> last;
-    std::uint64_t not_before_ms = 0;  // it failed
-    bool poisoned = false;            // fails wherever it goes
+    std::uint64_t not_before_ms = 0;  // end of the backoff after a failure
+    bool poisoned = false;            // fails on every instance
     bool reported_done = false;
   };
   struct Process {
@@ -59,7 +59,7 @@ class DeliveryWorld {
     std::vector<Command> in_hand;
     std::optional<PollToken> polling;
     std::uint64_t over = 0;                     // the connection of its last poll
-    std::optional<std::uint64_t> cut_off_at{};  // and has given no sign of life since
+    std::optional<std::uint64_t> cut_off_at{};  // reset by a later poll
   };
 
   void step();
@@ -90,8 +90,8 @@ class DeliveryWorld {
   std::uint64_t last_token_ = 0;
   std::uint32_t last_sequence_ = 0;
   std::map<Name, Told> told_;
-  std::map<txn::SessionNumber, Process> processes_;  // as they see themselves
-  std::map<PollToken, txn::SessionNumber> polls_;    // not answered yet
+  std::map<txn::SessionNumber, Process> processes_;  // the participants' own view
+  std::map<PollToken, txn::SessionNumber> polls_;    // pending polls
   Seen seen_;
 };
 

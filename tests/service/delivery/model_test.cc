@@ -1,4 +1,5 @@
-// Whatever participants do: nothing is lost, nothing is done twice at once, and all ends well.
+// Checks under random participant behavior that no command is lost or assigned twice, and that all are
+// confirmed.
 #include "tests/service/delivery/model.h"
 
 #include <gtest/gtest.h>
@@ -6,7 +7,7 @@
 namespace vow::services {
 namespace {
 
-TEST(DeliveryModel, WhateverHappensAllIsConfirmedInTheEnd) {
+TEST(DeliveryModel, EventuallyConfirmsAllCommands) {
   make_checks_throw();
   DeliveryWorld::Seen seen;
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {

@@ -1,4 +1,4 @@
-// Which participant gets a command.
+// Tests the choice of the session that receives a command.
 #include "tests/service/delivery/fixture.h"
 
 namespace vow::services {
@@ -6,25 +6,24 @@ namespace {
 
 using DeliveryChoice = DeliveryTest;
 
-// --- who gets it
 
-TEST_F(DeliveryChoice, TheVoterGetsIt) {
+TEST_F(DeliveryChoice, PrefersVoter) {
   for (const std::uint64_t session : {1, 2, 3}) open(session);
   for (std::uint32_t i = 1; i <= 10; ++i) instruct(commit_of(i, 2));
   EXPECT_EQ(commands(2).size(), 10u);
 }
 
-TEST_F(DeliveryChoice, OnceTheVoterIsGoneAnotherInstanceGetsIt) {
+TEST_F(DeliveryChoice, FallsBackWhenVoterCloses) {
   open(1);
   open(2);
   instruct(commit_of(5, 1));
   instruct(commit_of(6, 1));
   EXPECT_EQ(sequences(1, 1), Sequences{5});
   delivery->close(txn::SessionNumber(1), now);
-  EXPECT_EQ(sequences(2), (Sequences{5, 6})) << "what it had in hand, then what was queued for it";
+  EXPECT_EQ(sequences(2), (Sequences{5, 6})) << "in-flight commands first, then queued ones";
 }
 
-TEST_F(DeliveryChoice, WhatTheVoterLeavesGoesByThePolicy) {
+TEST_F(DeliveryChoice, ReassignsOrphansByPolicy) {
   options.policy = Policy::weighted;
   restart();
   open(1);
@@ -35,7 +34,7 @@ TEST_F(DeliveryChoice, WhatTheVoterLeavesGoesByThePolicy) {
   EXPECT_EQ(commands(3).size(), 20u);
 }
 
-TEST_F(DeliveryChoice, AnInstanceThatCannotPassesItOnAtOnce) {
+TEST_F(DeliveryChoice, FirstReassignmentIsImmediate) {
   open(1);
   open(2);
   instruct(commit_of(5, 1));
@@ -43,7 +42,7 @@ TEST_F(DeliveryChoice, AnInstanceThatCannotPassesItOnAtOnce) {
   EXPECT_EQ(sequences(2), Sequences{5});
 }
 
-TEST_F(DeliveryChoice, WhatNobodyWantsDoesNotGoRoundAndRound) {
+TEST_F(DeliveryChoice, SecondReassignmentBacksOff) {
   open(1);
   open(2);
   instruct(commit_of(5, 1));
@@ -52,7 +51,7 @@ TEST_F(DeliveryChoice, WhatNobodyWantsDoesNotGoRoundAndRound) {
   EXPECT_EQ(progress(5).place, Place::backing_off);
 }
 
-TEST_F(DeliveryChoice, AVoterThatKeepsFailingIsGivenUp) {
+TEST_F(DeliveryChoice, AbandonsFailingVoter) {
   open(1);
   open(2);
   instruct(commit_of(5, 1));
@@ -66,7 +65,7 @@ TEST_F(DeliveryChoice, AVoterThatKeepsFailingIsGivenUp) {
   EXPECT_EQ(sequences(2), Sequences{5});
 }
 
-TEST_F(DeliveryChoice, EveryInstanceIsTriedUntilOneCan) {
+TEST_F(DeliveryChoice, RetriesRotateThroughInstances) {
   options.policies["stock"] = Policy::consistent_hash;
   restart();
   for (std::uint64_t session = 1; session <= 5; ++session) open(session);
@@ -81,7 +80,7 @@ TEST_F(DeliveryChoice, EveryInstanceIsTriedUntilOneCan) {
   EXPECT_EQ(tried.size(), 5u);
 }
 
-TEST_F(DeliveryChoice, ThePolicyOfTheResourceDecidesWhoGetsWhatNobodyVotedFor) {
+TEST_F(DeliveryChoice, ResourcePolicyOverridesDefault) {
   options.policy = Policy::least_outstanding;
   options.policies["stock"] = Policy::round_robin;
   restart();
@@ -100,7 +99,7 @@ TEST_F(DeliveryChoice, ThePolicyOfTheResourceDecidesWhoGetsWhatNobodyVotedFor) {
   EXPECT_EQ(delivery->sessions(now).at(1).queued, 2u) << "least outstanding";
 }
 
-TEST_F(DeliveryChoice, WhatAFullInstanceCannotTakeWaitsAndGoesToWhomeverHasRoom) {
+TEST_F(DeliveryChoice, OverflowWaitsForCapacity) {
   options.assigned_max = 2;
   restart();
   open(1);
@@ -111,7 +110,7 @@ TEST_F(DeliveryChoice, WhatAFullInstanceCannotTakeWaitsAndGoesToWhomeverHasRoom)
   EXPECT_EQ(sequences(1), (Sequences{1, 2}));
 }
 
-TEST_F(DeliveryChoice, RoomThatAReportMakesIsFilled) {
+TEST_F(DeliveryChoice, ReportFreesCapacity) {
   options.assigned_max = 2;
   restart();
   open(1);
@@ -122,7 +121,7 @@ TEST_F(DeliveryChoice, RoomThatAReportMakesIsFilled) {
   EXPECT_EQ(sequences(1), Sequences{3});
 }
 
-TEST_F(DeliveryChoice, ASessionThatPollsTooLittleDoesNotKeepWhatOthersCouldDo) {
+TEST_F(DeliveryChoice, ReassignsFromSlowSession) {
   open(1);
   open(2);
   for (std::uint32_t i = 1; i <= 4; ++i) instruct(commit_of(i, 1));
@@ -132,10 +131,10 @@ TEST_F(DeliveryChoice, ASessionThatPollsTooLittleDoesNotKeepWhatOthersCouldDo) {
   EXPECT_EQ(progress(2).session, txn::SessionNumber(1));
   poll(2);
   pass(1);
-  EXPECT_EQ(sequences(2), (Sequences{1, 2, 3, 4})) << "the first was in its hands and not reported on";
+  EXPECT_EQ(sequences(2), (Sequences{1, 2, 3, 4})) << "the first was in flight and timed out";
 }
 
-TEST_F(DeliveryChoice, WhatNobodyElseCanTakeStaysWhereItIs) {
+TEST_F(DeliveryChoice, KeepsCommandWithoutAlternative) {
   open(1);
   instruct(commit_of(5, 1));
   for (int n = 0; n < 10; ++n) {
@@ -145,9 +144,8 @@ TEST_F(DeliveryChoice, WhatNobodyElseCanTakeStaysWhereItIs) {
   EXPECT_EQ(sequences(1), Sequences{5});
 }
 
-// --- absent participants
 
-TEST_F(DeliveryChoice, WhatNobodyServesWaitsUntilSomebodyDoes) {
+TEST_F(DeliveryChoice, WaitsForFirstInstance) {
   instruct(commit_of(5));
   instruct(commit_of(6, 44));
   EXPECT_EQ(progress(5).place, Place::waiting);
@@ -158,7 +156,7 @@ TEST_F(DeliveryChoice, WhatNobodyServesWaitsUntilSomebodyDoes) {
   EXPECT_EQ(sequences(1), (Sequences{5, 6}));
 }
 
-TEST_F(DeliveryChoice, AFullBacklogIsSaid) {
+TEST_F(DeliveryChoice, ReportsFullBacklog) {
   options.backlog_max = 3;
   restart();
   instruct(commit_of(1));

@@ -1,4 +1,4 @@
-// Short ways to say what tests of the delivery say often.
+// Factories for the delivery tests.
 #pragma once
 
 #include <string>
@@ -22,7 +22,7 @@ inline txn::Preparation preparation_of(std::string_view branch, std::uint64_t no
   return {txn::BranchName::from(branch).value(), txn::Nonce(nonce)};
 }
 
-// Branch "a" of transaction `sequence` on the resource "stock".
+// Returns a commit for branch "a" of transaction `sequence` on the resource "stock".
 inline txn::Instruction commit_of(std::uint32_t sequence, std::uint64_t voter = 0) {
   return {txn::Action::commit, xid_of(sequence), preparation_of("a"), "stock", txn::SessionNumber(voter)};
 }

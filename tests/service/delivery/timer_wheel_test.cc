@@ -32,7 +32,7 @@ class WheelTest : public ::testing::Test {
   BackoffWheel wheel{1'000};
 };
 
-TEST_F(WheelTest, NothingIsDueEarlyOrMoreThanAStepLate) {
+TEST_F(WheelTest, ExpiresWithinOneBucket) {
   const Slot slot = add(500);
   for (std::uint64_t now = 0; now < 500; ++now) EXPECT_TRUE(due_at(now).empty()) << now;
   std::uint64_t now = 500;
@@ -42,30 +42,30 @@ TEST_F(WheelTest, NothingIsDueEarlyOrMoreThanAStepLate) {
   (void)slot;
 }
 
-TEST_F(WheelTest, WhatIsTakenOutIsNotDue) {
+TEST_F(WheelTest, ErasedRecordDoesNotExpire) {
   const Slot first = add(500);
   const Slot second = add(500);
   wheel.erase(table, first);
   EXPECT_EQ(due_at(1'000), std::vector{second});
 }
 
-TEST_F(WheelTest, AfterALongPauseAllThatIsDueComesAndNothingElse) {
+TEST_F(WheelTest, HandlesLongGap) {
   const Slot early = add(400);
   EXPECT_TRUE(due_at(0).empty());
-  // Time is told rarely: the wheel has turned many times since it was last looked at.
+  // The wheel makes many revolutions between these calls.
   const Slot late = add(50'900);
   EXPECT_EQ(due_at(50'000), std::vector{early});
   EXPECT_EQ(due_at(51'000), std::vector{late});
 }
 
-TEST_F(WheelTest, WhoeverHasEnoughGetsTheRestAtTheNextCall) {
+TEST_F(WheelTest, ResumesAfterCallbackStops) {
   const std::vector<Slot> added{add(100), add(100), add(200), add(300)};
   due_max = 1;
   for (const Slot slot : added) EXPECT_EQ(due_at(500), std::vector{slot});
   EXPECT_TRUE(due_at(500).empty());
 }
 
-TEST_F(WheelTest, WhatIsDueMayBackOffAgainAtOnce) {
+TEST_F(WheelTest, CallbackCanReschedule) {
   add(100);
   int times = 0;
   for (std::uint64_t now = 0; now < 10'000; now += 10) {

@@ -1,4 +1,4 @@
-// What a new leader takes up, and what callers are told when a leader ceases to lead.
+// Tests the start and the end of a term as leader.
 #include "coordinator/common/base/limits.h"
 #include "coordinator/state/machine/command.h"
 #include "tests/service/coordinator_fixture.h"
@@ -6,7 +6,7 @@
 namespace vow::services {
 namespace {
 
-TEST_F(NodeCoordinatorTest, ARestartRollsBackWhatWasOpenAndResumesWhatWasDecided) {
+TEST_F(NodeCoordinatorTest, RestartRollsBackOpenAndResumesDecided) {
   const txn::Xid open = begin_with_votes();
   const txn::Xid decided = begin_with_votes();
   commit(decided);
@@ -30,11 +30,11 @@ TEST_F(NodeCoordinatorTest, ARestartRollsBackWhatWasOpenAndResumesWhatWasDecided
   EXPECT_EQ(coordinator().machine().decisions().unfinished(), 0u);
 }
 
-// A new leader takes up the decisions of earlier ones a few at a time. These tests ask about the last of
-// many, long before its turn comes.
-class ANewLeader : public NodeCoordinatorTest {
+// A new leader resumes earlier decisions in batches. These tests query the last of many before the scan
+// reaches it.
+class NewLeaderTest : public NodeCoordinatorTest {
  protected:
-  ANewLeader() : NodeCoordinatorTest(one_by_one()) {
+  NewLeaderTest() : NodeCoordinatorTest(one_by_one()) {
     for (int i = 0; i < 50; ++i) {
       decided = begin_with_votes();
       commit(decided);
@@ -56,7 +56,7 @@ class ANewLeader : public NodeCoordinatorTest {
   txn::Xid decided;
 };
 
-TEST_F(ANewLeader, AnswersARepeatedCommitThatWaitsOnlyOnceAllBranchesHaveConfirmed) {
+TEST_F(NewLeaderTest, RepeatedCommitWaitsForAllBranches) {
   commit(decided, 10'000);
   node.turn();
   EXPECT_TRUE(answers.empty());
@@ -68,18 +68,18 @@ TEST_F(ANewLeader, AnswersARepeatedCommitThatWaitsOnlyOnceAllBranchesHaveConfirm
   EXPECT_EQ(answers[0], txn::Answer{Verdict::committed});
 }
 
-TEST_F(ANewLeader, TellsWhoWantsToRollBackThatBranchesAreStillToCommit) {
+TEST_F(NewLeaderTest, RollbackReportsUnfinishedBranches) {
   roll_back(decided);
   ASSERT_EQ(answers.size(), 1u);
   EXPECT_EQ(answers[0], committed_and_not_done);
 }
 
-TEST_F(ANewLeader, TellsWhoAsksThatBranchesAreStillToCommit) {
+TEST_F(NewLeaderTest, OutcomeReportsUnfinishedBranches) {
   EXPECT_EQ(coordinator().transactions().outcome(decided, std::nullopt, txn::Asker::watcher),
             committed_and_not_done);
 }
 
-TEST_F(NodeCoordinatorTest, ASessionIsWaitedForNoLongerOnceItsConnectionHasClosed) {
+TEST_F(NodeCoordinatorTest, SessionExpiresSoonAfterDisconnect) {
   const auto session = open_session({{"a", 1}});
   coordinator().sessions().poll({.session = session, .over = 77}, [](const Result<Polled, Problem>&) {});
   node.pass(5'000);
@@ -92,7 +92,7 @@ TEST_F(NodeCoordinatorTest, ASessionIsWaitedForNoLongerOnceItsConnectionHasClose
   EXPECT_TRUE(coordinator().status().list_sessions().empty());
 }
 
-TEST_F(NodeCoordinatorTest, ADecisionInDoubtIsUnknownWhenLeadershipEnds) {
+TEST_F(NodeCoordinatorTest, PendingDecisionIsUnknownAfterStepDown) {
   const txn::Xid xid = begin_with_votes();
   node.set_disk_works(false);
   commit(xid);
@@ -104,7 +104,7 @@ TEST_F(NodeCoordinatorTest, ADecisionInDoubtIsUnknownWhenLeadershipEnds) {
   EXPECT_EQ(answers[0].verdict, Verdict::unknown);
 }
 
-TEST_F(NodeCoordinatorTest, WhoeverWaitsForBranchesIsSentToTheLeader) {
+TEST_F(NodeCoordinatorTest, FollowerRedirectsWaitingCommit) {
   const txn::Xid xid = begin_with_votes();
   commit(xid);
   node.turn();
@@ -119,7 +119,7 @@ TEST_F(NodeCoordinatorTest, WhoeverWaitsForBranchesIsSentToTheLeader) {
   EXPECT_EQ(answers[1].verdict, Verdict::ask_leader);
 }
 
-TEST_F(NodeCoordinatorTest, WhoWaitsForBranchesIsToldTheEndWhenLeadershipEnds) {
+TEST_F(NodeCoordinatorTest, StepDownCompletesWaitersWithOutcome) {
   commit(begin_with_votes(), 10'000);
   roll_back(begin_with_votes(), 10'000);
   node.turn();
@@ -131,7 +131,7 @@ TEST_F(NodeCoordinatorTest, WhoWaitsForBranchesIsToldTheEndWhenLeadershipEnds) {
                                               txn::Answer{Verdict::rolled_back, txn::Reason::asked, 2}));
 }
 
-TEST_F(NodeCoordinatorTest, ADecisionThatFindsNoRoomInTheLogIsProposedAgain) {
+TEST_F(NodeCoordinatorTest, RetriesDecisionRejectedByFullLog) {
   node.set_disk_works(false);
   const txn::Force large{0, begin(), *txn::BranchName::from("a"), true, "ann", std::string(1'000'000, 'x')};
   for (std::size_t bytes = 0; bytes <= limits::uncommitted_bytes_max; bytes += large.why.size())
@@ -140,13 +140,13 @@ TEST_F(NodeCoordinatorTest, ADecisionThatFindsNoRoomInTheLogIsProposedAgain) {
   commit(begin_with_votes());
   node.turn();
   node.set_disk_works(true);
-  EXPECT_TRUE(answers.empty()) << "it was refused";
+  EXPECT_TRUE(answers.empty()) << "the proposal was rejected";
   node.pass(50);
   ASSERT_EQ(answers.size(), 1u);
   EXPECT_EQ(answers[0].verdict, Verdict::committed);
 }
 
-TEST_F(NodeCoordinatorTest, ASessionOfAnEarlierTermIsNotTakenForOneOfThisTerm) {
+TEST_F(NodeCoordinatorTest, IgnoresSessionOfEarlierTerm) {
   const auto earlier = open_session();
   node.restart();
   node.until_it_leads();
@@ -156,7 +156,7 @@ TEST_F(NodeCoordinatorTest, ASessionOfAnEarlierTermIsNotTakenForOneOfThisTerm) {
   EXPECT_EQ(coordinator().status().list_sessions().size(), 1u);
 }
 
-TEST_F(NodeCoordinatorTest, AJumpOfTheWallClockMovesNoDeadline) {
+TEST_F(NodeCoordinatorTest, WallClockJumpDoesNotMoveDeadlines) {
   const txn::Xid xid = begin_with_votes();
   node.jump_wall_clock(3'600'000);
   node.pass(1'000);
@@ -169,7 +169,7 @@ TEST_F(NodeCoordinatorTest, AJumpOfTheWallClockMovesNoDeadline) {
   EXPECT_EQ(outcome(xid), Verdict::rolled_back);
 }
 
-TEST_F(NodeCoordinatorTest, TheClockOfATermDoesNotGoBackBehindTheLog) {
+TEST_F(NodeCoordinatorTest, TermClockNeverPrecedesLog) {
   commit(begin_with_votes());
   node.turn();
   const std::uint64_t then = coordinator().leading()->clock_ms();

@@ -1,4 +1,4 @@
-// What a leader does about locks, in virtual time.
+// Tests LockService in virtual time.
 #include <map>
 
 #include "tests/service/coordinator_fixture.h"
@@ -66,7 +66,7 @@ class LockServiceTest : public NodeCoordinatorTest {
   std::optional<wire::LockAnswer> told_bob;
 };
 
-TEST_F(LockServiceTest, EndsALeaseATenthLaterThanItsProcessDoes) {
+TEST_F(LockServiceTest, LeaseExpiresWithTenPercentMargin) {
   ASSERT_EQ(acquire(job(ann))->state, LockState::held);
   bob_waits();
   node.pass(500);
@@ -80,14 +80,14 @@ TEST_F(LockServiceTest, EndsALeaseATenthLaterThanItsProcessDoes) {
   EXPECT_EQ(acquire(job(ann, 2)).error().code, Problem::Code::not_found);
 }
 
-TEST_F(LockServiceTest, DoesNotRenewALeaseWhoseEndIsOnItsWay) {
+TEST_F(LockServiceTest, RejectsRenewalOfExpiringLease) {
   node.set_disk_works(false);
   node.pass(1'100);
   ASSERT_EQ(coordinator().machine().locks().leases().size(), 2u);
   EXPECT_FALSE(renew(ann).ok());
 }
 
-TEST_F(LockServiceTest, GivesEachLeaseItsWholeTimeInANewTerm) {
+TEST_F(LockServiceTest, NewTermRestartsLeaseTtl) {
   const std::int64_t token = acquire(job(ann))->token;
   node.pass(900);
   change_leader();
@@ -98,7 +98,7 @@ TEST_F(LockServiceTest, GivesEachLeaseItsWholeTimeInANewTerm) {
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockServiceTest, NamesTheHolderToWhoHasWaitedInVainAndKeepsItsPlace) {
+TEST_F(LockServiceTest, TimedOutWaiterLearnsHolderAndKeepsPosition) {
   (void)acquire(job(ann));
   bob_waits(200);
   (void)acquire(job(bob, 2));
@@ -108,14 +108,14 @@ TEST_F(LockServiceTest, NamesTheHolderToWhoHasWaitedInVainAndKeepsItsPlace) {
   EXPECT_EQ(acquire(job(bob))->state, LockState::held);
 }
 
-TEST_F(LockServiceTest, RefusesANumberThatStandsForAnotherLock) {
+TEST_F(LockServiceTest, RejectsReusedRequestNumber) {
   wire::AcquireLock request = job(ann);
   (void)acquire(request);
   request.name = "another";
   EXPECT_EQ(acquire(request).error().code, Problem::Code::invalid);
 }
 
-TEST_F(LockServiceTest, PassesOnARevokedLockOnlyWhenItsHolderMustKnow) {
+TEST_F(LockServiceTest, RevokedLockIsHeldUntilHolderIsNotified) {
   (void)acquire(job(ann));
   wire::RevokeLock revoke;
   revoke.name = "job";
@@ -130,7 +130,7 @@ TEST_F(LockServiceTest, PassesOnARevokedLockOnlyWhenItsHolderMustKnow) {
   EXPECT_TRUE(renew(ann).ok()) << "its other locks stay";
 }
 
-TEST_F(LockServiceTest, KeepsTheLockOfACommitPastItsLeaseAndItsLeaderUntilAllBranchesAreDone) {
+TEST_F(LockServiceTest, HoldsLockOfCommitUntilBranchesFinish) {
   const txn::Xid xid = begin_with_votes();
   (void)acquire(job(ann, 1, xid));
   commit(xid);
@@ -146,7 +146,7 @@ TEST_F(LockServiceTest, KeepsTheLockOfACommitPastItsLeaseAndItsLeaderUntilAllBra
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockServiceTest, RollsBackATransactionWhoseLeaseEndsAndKeepsItsLockUntilItIsUndone) {
+TEST_F(LockServiceTest, LeaseExpiryRollsBackTransactionBeforeRelease) {
   const auto session = open_session({{"a"}, {"b"}});
   const txn::Xid xid = begin_with_votes(session);
   (void)acquire(job(ann, 1, xid));
@@ -159,7 +159,7 @@ TEST_F(LockServiceTest, RollsBackATransactionWhoseLeaseEndsAndKeepsItsLockUntilI
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockServiceTest, AsksWhetherItStillLeadsBeforeATransactionThatOnlyReadUnderALockSucceeds) {
+TEST_F(LockServiceTest, ReadOnlyCommitWithLockConfirmsLeadership) {
   const txn::Xid xid = begin();
   (void)acquire(job(ann, 1, xid));
   for (int times = 0; times < 2; ++times)
@@ -170,7 +170,7 @@ TEST_F(LockServiceTest, AsksWhetherItStillLeadsBeforeATransactionThatOnlyReadUnd
   EXPECT_EQ(answers, std::vector(2, txn::Answer{Verdict::nothing_to_commit}));
 }
 
-TEST_F(LockServiceTest, ReleasesTheLockOfASilentTransactionAtItsDeadline) {
+TEST_F(LockServiceTest, ReleasesLockOfIdleTransactionAtDeadline) {
   (void)acquire(job(bob, 2, begin()));
   bob_waits();
   node.pass(29'000);
@@ -179,7 +179,7 @@ TEST_F(LockServiceTest, ReleasesTheLockOfASilentTransactionAtItsDeadline) {
   EXPECT_TRUE(bob_holds());
 }
 
-TEST_F(LockServiceTest, HasNoLockForTransactionsOfOtherTermsOrOfTheFuture) {
+TEST_F(LockServiceTest, RejectsTransactionsOfOtherTermsOrFuture) {
   const txn::Xid xid = begin();
   (void)acquire(job(bob, 2, xid));
   change_leader();
@@ -191,7 +191,7 @@ TEST_F(LockServiceTest, HasNoLockForTransactionsOfOtherTermsOrOfTheFuture) {
   EXPECT_EQ(acquire(job(bob, 4, future))->state, LockState::transaction_not_open);
 }
 
-TEST_F(LockServiceTest, LeavesRoomForOthersAlsoIfRequestsComeAtOnce) {
+TEST_F(LockServiceTest, FairShareCountsConcurrentRequests) {
   for (std::int64_t number = 1; number <= 100; ++number)
     coordinator().locks().acquire_lock(job(ann, number), [](const auto&) {});
   EXPECT_TRUE(acquire(job(bob)).ok());

@@ -1,4 +1,4 @@
-// Sagas whose steps a program adds while it runs.
+// Tests sagas whose steps an application adds at run time.
 #include "tests/service/saga/fixture.h"
 
 namespace vow::services {
@@ -9,7 +9,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-class SagasOfPrograms : public DrivenSagas {
+class DynamicSagaTest : public DrivenSagas {
  protected:
   static constexpr std::uint64_t owner = 77;
 
@@ -43,31 +43,31 @@ class SagasOfPrograms : public DrivenSagas {
   std::vector<std::string> told_;
 };
 
-TEST_F(SagasOfPrograms, TellTheProgramWhatItsStepsReturn) {
+TEST_F(DynamicSagaTest, ReturnsStepOutput) {
   const auto service = coordinator().sessions().open_session({"service", {{"hotels/book"}}, owner})->session;
   const sagas::SagaId id = begin_program();
   add(id, 0, "hotel");
-  add(id, 0, "hotel");  // its answer was lost
+  add(id, 0, "hotel");  // retry after a lost response
   EXPECT_THAT(told(), IsEmpty());
   const Polled polled = poll(service);
   ASSERT_THAT(DrivenSagas::told(polled), ElementsAre("do hotel 7"));
   report(service, polled.commands[0], done("12"));
   EXPECT_THAT(told(), ElementsAre("done: 12", "done: 12"));
   add(id, 0, "hotel");
-  EXPECT_THAT(told(), ElementsAre("done: 12")) << "it is not done again";
+  EXPECT_THAT(told(), ElementsAre("done: 12")) << "the step is not repeated";
   EXPECT_THAT(poll(service).commands, IsEmpty());
   add(id, 0, "car");
   add(id, 5, "car");
-  EXPECT_THAT(told(), ElementsAre(HasSubstr("none of them is \"car\" at place 0"), HasSubstr("at place 5")));
+  EXPECT_THAT(told(), ElementsAre(HasSubstr("step \"car\" does not match index 0"), HasSubstr("does not match index 5")));
   coordinator().sagas().await_saga(id, 60'000, tell());
   coordinator().sagas().end_saga(id, {}, tell());
   node.turn();
-  EXPECT_THAT(told(), ElementsAre("done", "done"));
+  EXPECT_THAT(told(), ElementsAre("completed", "completed"));
   coordinator().sagas().end_saga(id, {}, tell());
-  EXPECT_THAT(told(), ElementsAre("done")) << "the answer was lost";
+  EXPECT_THAT(told(), ElementsAre("completed")) << "retry after a lost response";
 }
 
-TEST_F(SagasOfPrograms, AreUndoneIfTheirProcessIsGone) {
+TEST_F(DynamicSagaTest, AbortsWhenOwnerIsGone) {
   const auto service = open_session({{"hotels/book"}});
   const auto program = coordinator().sessions().open_session({"program", {}, owner})->session;
   const sagas::SagaId id = begin_program();
@@ -76,7 +76,7 @@ TEST_F(SagasOfPrograms, AreUndoneIfTheirProcessIsGone) {
   EXPECT_THAT(told(), ElementsAre("done: 12"));
   coordinator().sessions().close_session(program);
   for (int i = 0; i < 9; ++i) {
-    (void)poll(service);  // it lives
+    (void)poll(service);  // keeps the session alive
     node.pass(1'000);
   }
   EXPECT_EQ(shown(id).state, "running") << "it may come back";
@@ -89,12 +89,12 @@ TEST_F(SagasOfPrograms, AreUndoneIfTheirProcessIsGone) {
   EXPECT_EQ(shown(id).state, "running") << "the next leader gives it the whole time again";
   node.pass(2'000);
   EXPECT_EQ(shown(id).state, "compensating");
-  EXPECT_EQ(shown(id).reason, "the process that ran it is gone");
+  EXPECT_EQ(shown(id).reason, "the process that owned the saga disconnected");
   add(id, 1, "flight");
-  EXPECT_THAT(told(), ElementsAre("compensating: the process that ran it is gone")) << "if it was paused";
+  EXPECT_THAT(told(), ElementsAre("compensating: the process that owned the saga disconnected")) << "if it was paused";
 }
 
-TEST_F(SagasOfPrograms, TellWhatThePivotReturnedAlsoOnceTheyHaveEnded) {
+TEST_F(DynamicSagaTest, ReturnsPivotOutputAfterCompletion) {
   const auto service = coordinator().sessions().open_session({"service", {{"hotels/book"}}, owner})->session;
   const sagas::SagaId id = begin_program();
   sagas::AddStep pay{.saga = id, .place = 0, .step = {}};
@@ -102,7 +102,7 @@ TEST_F(SagasOfPrograms, TellWhatThePivotReturnedAlsoOnceTheyHaveEnded) {
   pay.step.call = "hotels/book";
   pay.step.input = "7";
   pay.step.is_pivot = true;
-  coordinator().sagas().add_step(pay, 1, tell());  // gives up soon
+  coordinator().sagas().add_step(pay, 1, tell());  // times out quickly
   node.pass(50);
   EXPECT_THAT(told(), ElementsAre("running"));
   coordinator().sagas().end_saga(id, "too late", tell());
@@ -113,13 +113,13 @@ TEST_F(SagasOfPrograms, TellWhatThePivotReturnedAlsoOnceTheyHaveEnded) {
   node.restart();
   node.until_it_leads();
   coordinator().sagas().add_step(pay, 60'000, tell());
-  EXPECT_THAT(told(), ElementsAre("done: 12")) << "the log has told it again";
+  EXPECT_THAT(told(), ElementsAre("done: 12")) << "restored by log replay";
   coordinator().sagas().await_saga({id.xid, 1}, 60'000, tell());
-  EXPECT_THAT(told(), ElementsAre(HasSubstr("has ended, and how is not known here")));
+  EXPECT_THAT(told(), ElementsAre(HasSubstr("has finished and its outcome is no longer in memory")));
 }
 
-TEST_F(SagasOfPrograms, MayBeGivenUpBeforeTheyBegin) {
-  // Its transaction has a branch that nobody commits, and steps come after that.
+TEST_F(DynamicSagaTest, CanAbortBeforeStart) {
+  // The saga cannot start, because no participant commits the branches of its transaction.
   const txn::Xid xid = begin_with_votes();
   sagas::Definition trip;
   trip.name = "trip";
@@ -133,7 +133,7 @@ TEST_F(SagasOfPrograms, MayBeGivenUpBeforeTheyBegin) {
   EXPECT_THAT(told(), ElementsAre("compensated: it has thrown"));
 }
 
-TEST_F(SagasOfPrograms, AnswerAfterAWhileInAnyCase) {
+TEST_F(DynamicSagaTest, AwaitTimesOut) {
   const sagas::SagaId id = begin_program();
   coordinator().sagas().await_saga(id, 100, tell());
   EXPECT_THAT(told(), IsEmpty());
@@ -141,7 +141,7 @@ TEST_F(SagasOfPrograms, AnswerAfterAWhileInAnyCase) {
   EXPECT_THAT(told(), ElementsAre("running"));
 }
 
-TEST_F(SagasOfPrograms, AbortTenSecondsAfterTheLastSessionOfTheirProcess) {
+TEST_F(DynamicSagaTest, AbortsTenSecondsAfterOwnersLastSession) {
   const auto program = coordinator().sessions().open_session({"program", {}, owner})->session;
   const sagas::SagaId id = begin_program();
   add(id, 0, "hotel");

@@ -1,4 +1,4 @@
-// A leader that drives sagas, and the calls that tests of it make.
+// Fixture for the tests of SagaService.
 #pragma once
 
 #include <fmt/format.h>
@@ -9,7 +9,7 @@
 
 namespace vow::services {
 
-// Services that are called by HTTP, and answer as the test says.
+// Records HTTP step requests, so that a test can respond to them.
 struct Services : StepCaller {
   void call(StepRequest request, std::function<void(sagas::Answer)> done) override {
     requests.emplace_back(std::move(request), std::move(done));
@@ -58,7 +58,7 @@ class DrivenSagas : protected Services, public NodeCoordinatorTest {
     coordinator().sessions().report(session, as);
     node.turn();
   }
-  // A transaction with one branch does what the command says.
+  // Executes the command as a transaction with one branch.
   txn::Answer commit_step(txn::SessionNumber session, const Command& command, const txn::Xid& by) {
     const txn::Preparation branch{*txn::BranchName::from("b"), txn::Nonce(7)};
     EXPECT_EQ(coordinator().transactions().vote({by, branch, "db", txn::Ballot::prepared, session}).verdict,
@@ -72,7 +72,7 @@ class DrivenSagas : protected Services, public NodeCoordinatorTest {
     node.turn();
     return answers.back();
   }
-  // "do hotel [7]"
+  // Formats each command, e.g. "do hotel [7]".
   std::vector<std::string> told(const Polled& polled) {
     std::vector<std::string> all;
     for (const Command& each : polled.commands)

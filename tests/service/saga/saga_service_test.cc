@@ -1,4 +1,4 @@
-// How a leader drives sagas: to whom their steps go, and what becomes of the answers.
+// Tests the routing of saga steps and the handling of their results.
 #include "coordinator/service/status/diagnostics.h"
 #include "tests/service/saga/fixture.h"
 
@@ -14,23 +14,23 @@ constexpr const char* hotel_and_flight =
     R"({"name": "hotel", "call": "hotels/book", "input": [7]},
        {"name": "flight", "call": "flights/book", "input": "$.steps.hotel"})";
 
-TEST_F(DrivenSagas, GoToWhoHasAnnouncedTheirSteps) {
+TEST_F(DrivenSagas, RoutesStepsToAnnouncingSession) {
   const sagas::SagaId id = start(hotel_and_flight);
   const auto stranger = open_session({{"hotels"}});
   EXPECT_THAT(poll(stranger).commands, IsEmpty());
-  EXPECT_EQ(shown(id).waiting_for, "step hotel to be done: no process that does hotels/book is connected");
+  EXPECT_EQ(shown(id).waiting_for, "step hotel to be executed: no process that serves hotels/book is connected");
   const auto service = open_session({{"hotels/book"}, {"flights/book"}});
   const Polled first = poll(service);
   ASSERT_THAT(told(first), ElementsAre("do hotel [7]"));
-  EXPECT_EQ(shown(id).waiting_for, "step hotel to be done by test");
+  EXPECT_EQ(shown(id).waiting_for, "step hotel to be executed by test");
   report(service, first.commands[0], done(R"({"room": 12})"));
   const Polled second = poll(service);
   ASSERT_THAT(told(second), ElementsAre(R"(do flight {"room":12})"));
   report(service, second.commands[0], done());
-  EXPECT_EQ(shown(id).state, "done") << "it is remembered";
+  EXPECT_EQ(shown(id).state, "completed") << "it is remembered";
 }
 
-TEST_F(DrivenSagas, AreTakenUpByTheNextLeader) {
+TEST_F(DrivenSagas, NextLeaderResumesSaga) {
   const sagas::SagaId id = start(hotel_and_flight);
   auto service = open_session({{"hotels/book"}, {"flights/book"}});
   report(service, poll(service).commands.at(0), done("1"));
@@ -47,7 +47,7 @@ TEST_F(DrivenSagas, AreTakenUpByTheNextLeader) {
   EXPECT_EQ(shown(id).reason, "step flight refused: full");
 }
 
-TEST_F(DrivenSagas, GoOnBehindATransactionOnceAllItsDatabasesHaveCommitted) {
+TEST_F(DrivenSagas, TransactionalStepWaitsForAllBranches) {
   const sagas::SagaId id = start(hotel_and_flight);
   const auto service = open_session({{"hotels/book"}, {"flights/book"}, {"db"}});
   const Command book = poll(service).commands.at(0);
@@ -57,7 +57,7 @@ TEST_F(DrivenSagas, GoOnBehindATransactionOnceAllItsDatabasesHaveCommitted) {
   EXPECT_THAT(commit_step(service, book, another),
               (txn::Answer{Verdict::rolled_back, txn::Reason::step_not_wanted, 1}));
   report(service, book, failed("the answer was lost"));
-  EXPECT_EQ(shown(id).waiting_for, "all databases of the transaction that is step hotel: see `vow tx show " +
+  EXPECT_EQ(shown(id).waiting_for, "all branches of transactional step hotel to commit: see `vow tx show " +
                                        to_string(transaction) + "`");
   EXPECT_THAT(act(id, sagas::Act::Kind::skip, "hotel"),
               HasSubstr("`vow tx show " + to_string(transaction) + "`"));
@@ -76,8 +76,8 @@ TEST_F(DrivenSagas, GoOnBehindATransactionOnceAllItsDatabasesHaveCommitted) {
   EXPECT_EQ(shown(id).state, "compensated");
 }
 
-// A participant that was told that there is nothing to undo may still say so to the next leader, who knows better.
-TEST_F(DrivenSagas, AreNotUndoneByWhoDidNotKnowThatTheyWereDone) {
+// A participant may report an empty compensation to the next leader, which knows that the step has completed.
+TEST_F(DrivenSagas, IgnoresStaleEmptyCompensation) {
   const sagas::SagaId id = start(hotel_and_flight);
   auto service = open_session({{"hotels/book"}, {"flights/book"}, {"db"}});
   const Command book = poll(service).commands.at(0);
@@ -98,7 +98,7 @@ TEST_F(DrivenSagas, AreNotUndoneByWhoDidNotKnowThatTheyWereDone) {
   EXPECT_EQ(shown(id).state, "compensated");
 }
 
-TEST_F(DrivenSagas, FindTheTransactionOfAStepThatAnEarlierLeaderHasCommitted) {
+TEST_F(DrivenSagas, ResumesTransactionalStepOfEarlierTerm) {
   const sagas::SagaId id = start(hotel_and_flight);
   auto service = open_session({{"hotels/book"}, {"flights/book"}, {"db"}});
   const Command book = poll(service).commands.at(0);
@@ -109,12 +109,12 @@ TEST_F(DrivenSagas, FindTheTransactionOfAStepThatAnEarlierLeaderHasCommitted) {
   const Polled phase_two = poll(service);
   ASSERT_EQ(phase_two.commands.size(), 1u) << "the step is not tried again";
   EXPECT_EQ(phase_two.commands[0].action, txn::Action::commit);
-  EXPECT_EQ(shown(id).steps[0].state, "at_work");
+  EXPECT_EQ(shown(id).steps[0].state, "running");
   report(service, phase_two.commands[0], done());
   EXPECT_THAT(told(poll(service)), ElementsAre(R"(do flight "committed")"));
 }
 
-TEST_F(DrivenSagas, DoNotBeginWhatNobodyHasTakenBeforeTheyTurnedBack) {
+TEST_F(DrivenSagas, AbortCancelsQueuedStep) {
   const sagas::SagaId id = start(R"({"name": "hotel", "call": "hotels/book"},
                                    {"name": "flight", "call": "flights/book", "after": []})");
   const auto hotels = open_session({{"hotels/book"}});
@@ -127,13 +127,13 @@ TEST_F(DrivenSagas, DoNotBeginWhatNobodyHasTakenBeforeTheyTurnedBack) {
   EXPECT_EQ(shown(id).state, "compensated");
 }
 
-TEST_F(DrivenSagas, LeaveAStepThatTakesLongToTheProcessThatHasIt) {
+TEST_F(DrivenSagas, KeepsLongStepWithItsSession) {
   (void)start(hotel_and_flight);
   const auto slow = open_session({{"hotels/book"}});
   ASSERT_EQ(poll(slow).commands.size(), 1u);
   const auto other = open_session({{"hotels/book"}});
   for (int i = 0; i < 10; ++i) {
-    (void)poll(slow);  // it lives, and is told again what it has
+    (void)poll(slow);  // keeps the session alive; the step is redelivered
     node.pass(2'000);
     EXPECT_THAT(poll(other).commands, IsEmpty());
   }
@@ -142,8 +142,8 @@ TEST_F(DrivenSagas, LeaveAStepThatTakesLongToTheProcessThatHasIt) {
   EXPECT_EQ(poll(other).commands.size(), 1u);
 }
 
-// Perhaps the step has killed it. So the next process does not get the step at once, and then the next.
-TEST_F(DrivenSagas, TakeASilentProcessForAnErrorOfTheStepThatItHad) {
+// The step may have crashed the process, so it must not be passed immediately from one process to the next.
+TEST_F(DrivenSagas, ExpiredSessionFailsAttempt) {
   const sagas::SagaId id =
       start(R"({"name": "hotel", "call": "hotels/book", "retry": {"max_attempts": 2, "first_pause": "1s"}})");
   const auto die = [&] {
@@ -154,14 +154,14 @@ TEST_F(DrivenSagas, TakeASilentProcessForAnErrorOfTheStepThatItHad) {
   };
   die();
   EXPECT_THAT(shown(id).waiting_for,
-              HasSubstr("attempt 1 failed (test was at work on it, and is gone or cut off)"));
+              HasSubstr("attempt 1 failed (test crashed or disconnected while running the step)"));
   node.pass(1'000);
   die();
   EXPECT_EQ(shown(id).state, "compensating");
   EXPECT_THAT(shown(id).reason, HasSubstr("step hotel failed 2 times"));
 }
 
-TEST_F(DrivenSagas, AreAFindingWhileAStepOrItsUndoingFailsAgainAndAgain) {
+TEST_F(DrivenSagas, RepeatedFailuresProduceFinding) {
   const sagas::SagaId id = start(R"({"name": "hotel", "call": "hotels/book", "retry": {"max_attempts": 100}})");
   const auto service = open_session({{"hotels/book"}});
   for (const bool undoes : {false, true}) {
@@ -174,19 +174,19 @@ TEST_F(DrivenSagas, AreAFindingWhileAStepOrItsUndoingFailsAgainAndAgain) {
       }
     }
     const wire::Finding found = findings_of(coordinator().status(), {}).at(0);
-    EXPECT_THAT(found.what, HasSubstr(undoes ? "Undoing step hotel of trip" : "Step hotel of trip"));
+    EXPECT_THAT(found.what, HasSubstr(undoes ? "Compensation of step hotel of trip" : "Step hotel of trip"));
     EXPECT_EQ(found.critical, undoes);
     EXPECT_EQ(found.error, "no paper");
     if (!undoes) act(id, sagas::Act::Kind::turn_back);
   }
 }
 
-TEST_F(DrivenSagas, WaitUntilTheirTransactionIsCommittedEverywhere) {
+TEST_F(DrivenSagas, WaitsForStartingTransaction) {
   const txn::Xid xid = begin_with_votes();
   const sagas::SagaId id = start(hotel_and_flight, {preparation("a"), preparation("b")}, xid);
   const auto service = open_session({{"hotels/book"}});
   EXPECT_THAT(poll(service).commands, IsEmpty());
-  EXPECT_THAT(shown(id).waiting_for, HasSubstr("its transaction, whose unfinished branches (2) come first"));
+  EXPECT_THAT(shown(id).waiting_for, HasSubstr("the unfinished branches (2) of its transaction"));
   node.restart();
   node.until_it_leads();
   const auto databases = open_session({{"a"}, {"b"}});
@@ -200,7 +200,7 @@ TEST_F(DrivenSagas, WaitUntilTheirTransactionIsCommittedEverywhere) {
   EXPECT_THAT(told(poll(again)), ElementsAre("do hotel [7]"));
 }
 
-TEST_F(DrivenSagas, BringLargeInputsWithSeveralPolls) {
+TEST_F(DrivenSagas, SplitsLargeInputsAcrossPolls) {
   const std::string large(100'000, 'x');
   for (int i = 0; i < 12; ++i)
     (void)start(R"({"name": "a", "call": "hotels/book", "input": ")" + large + "\"}");
@@ -214,7 +214,7 @@ TEST_F(DrivenSagas, BringLargeInputsWithSeveralPolls) {
   EXPECT_THAT(counts, ElementsAre(3, 3, 3, 3, 0));
 }
 
-TEST_F(DrivenSagas, TellAParticipantNothingThatCannotBe) {
+TEST_F(DrivenSagas, UnresolvableInputRefusesStep) {
   const sagas::SagaId id = start(R"({"name": "hotel", "call": "hotels/book"},
                                    {"name": "flight", "call": "flights/book", "input": "$.steps.hotel.room"})");
   const auto service = open_session({{"hotels/book"}, {"flights/book"}});
@@ -225,8 +225,8 @@ TEST_F(DrivenSagas, TellAParticipantNothingThatCannotBe) {
             R"(step flight refused: cannot resolve "$.steps.hotel.room": "room" not found)");
 }
 
-// The same step, when it is uncertain whether it has begun.
-TEST_F(DrivenSagas, NeedNotUndoWhatCannotHaveBegun) {
+// As above, but it is unknown whether the step has started.
+TEST_F(DrivenSagas, SkipsCompensationOfStepWithUnresolvableInput) {
   const sagas::SagaId id = start(R"({"name": "hotel", "call": "hotels/book"},
                                    {"name": "car", "call": "cars/book"},
                                    {"name": "flight", "call": "flights/book", "after": ["hotel"], "input": "$.steps.hotel.room"})");
@@ -244,7 +244,7 @@ TEST_F(DrivenSagas, NeedNotUndoWhatCannotHaveBegun) {
   EXPECT_EQ(shown(id).state, "compensated");
 }
 
-TEST_F(DrivenSagas, DoNotSendWhatAnOperatorHasSkipped) {
+TEST_F(DrivenSagas, DoesNotSendSkippedStep) {
   const sagas::SagaId id = start(hotel_and_flight);
   EXPECT_EQ(act(id, sagas::Act::Kind::skip, "hotel"), "done");
   const auto service = open_session({{"hotels/book"}});
@@ -253,8 +253,8 @@ TEST_F(DrivenSagas, DoNotSendWhatAnOperatorHasSkipped) {
   EXPECT_EQ(coordinator().leading()->delivery().undelivered(), 0u) << "nothing is left of it";
 }
 
-// Else its commit and the saga's first step would be taken for one another.
-TEST_F(DrivenSagas, ShareNoNamesWithBranches) {
+// Otherwise the commit of a branch could be confused with a saga step.
+TEST_F(DrivenSagas, RejectsReservedBranchName) {
   const txn::Xid xid = begin();
   EXPECT_EQ(vote(xid, "-0_0"), Verdict::invalid);
   EXPECT_EQ(coordinator().transactions().enlist({xid, *txn::BranchName::from("-0_0"), "a", {}, 3}).verdict,
@@ -262,7 +262,7 @@ TEST_F(DrivenSagas, ShareNoNamesWithBranches) {
   EXPECT_EQ(vote(xid, "-00"), Verdict::taken);
 }
 
-TEST_F(DrivenSagas, CallServicesByHttpWithAKeyThatIsTheSameForEachRepetition) {
+TEST_F(DrivenSagas, HttpRetriesReuseIdempotencyKey) {
   const sagas::SagaId id = start(
       R"({"name": "pay", "call": "POST http://bank/pay", "input": 7, "pivot": true, "retry": {"first_pause": "10ms"}},
          {"name": "mail", "call": "POST http://mail/send", "retry": {"first_pause": "10ms"}})");
@@ -286,13 +286,13 @@ TEST_F(DrivenSagas, CallServicesByHttpWithAKeyThatIsTheSameForEachRepetition) {
   node.pass(100);
   ASSERT_EQ(requests.size(), 4u);
   EXPECT_EQ(key(2), "/mail");
-  EXPECT_EQ(key(3), "/mail/1") << "behind the pivot nothing may be refused, so it is asked anew";
+  EXPECT_EQ(key(3), "/mail/1") << "a refusal after the pivot is retried with a new key";
   requests[3].second({Answer::Kind::done, ""});
   node.turn();
-  EXPECT_EQ(shown(id).state, "done");
+  EXPECT_EQ(shown(id).state, "completed");
 }
 
-TEST_F(DrivenSagas, SendSoManyRequestsAtATimeToOneHost) {
+TEST_F(DrivenSagas, LimitsConcurrentRequestsPerHost) {
   std::vector<sagas::SagaId> all;
   for (int i = 0; i < 4; ++i)
     all.push_back(start(R"({"name": "pay", "call": "POST http://bank/pay", "compensate": "none"})"));
@@ -303,55 +303,55 @@ TEST_F(DrivenSagas, SendSoManyRequestsAtATimeToOneHost) {
   requests[0].second({Answer::Kind::done, ""});
   node.turn();
   ASSERT_EQ(requests.size(), 4u);
-  EXPECT_EQ(requests[3].first.headers.at(2).second, to_string(all[3])) << "what turned back never leaves";
+  EXPECT_EQ(requests[3].first.headers.at(2).second, to_string(all[3])) << "the aborted saga's request is never sent";
 }
 
-TEST_F(DrivenSagas, ForgetResponsesThatComeAfterTheirLeader) {
+TEST_F(DrivenSagas, IgnoresResponsesFromEarlierTerm) {
   (void)start(R"({"name": "pay", "call": "POST http://bank/pay", "pivot": true})");
   ASSERT_EQ(requests.size(), 1u);
   node.restart();
   requests[0].second({Answer::Kind::done, ""});
   node.until_it_leads();
   node.turn();
-  EXPECT_EQ(requests.size(), 2u) << "the next leader asks again";
+  EXPECT_EQ(requests.size(), 2u) << "the next leader retries";
 }
 
-TEST_F(DrivenSagas, MeanwhileDoNothingWhilePaused) {
+TEST_F(DrivenSagas, PausedSagaRunsNoSteps) {
   const sagas::SagaId id = start(hotel_and_flight);
   EXPECT_EQ(act(id, sagas::Act::Kind::pause), "done");
-  EXPECT_THAT(act(id, sagas::Act::Kind::pause), HasSubstr("it is paused already"));
+  EXPECT_THAT(act(id, sagas::Act::Kind::pause), HasSubstr("it is already paused"));
   const auto service = open_session({{"hotels/book"}});
   EXPECT_THAT(poll(service).commands, IsEmpty());
   node.restart();
   node.until_it_leads();
   const auto again = open_session({{"hotels/book"}});
-  EXPECT_THAT(poll(again).commands, IsEmpty()) << "whoever leads";
+  EXPECT_THAT(poll(again).commands, IsEmpty()) << "also under a new leader";
   EXPECT_EQ(shown(id).waiting_for, "an operator to resume it");
   EXPECT_EQ(act(id, sagas::Act::Kind::resume), "done");
   EXPECT_THAT(told(poll(again)), ElementsAre("do hotel [7]"));
 }
 
-TEST_F(DrivenSagas, SkipStepsAndEndAsOperatorsSay) {
+TEST_F(DrivenSagas, AppliesSkipAndForce) {
   const sagas::SagaId id = start(hotel_and_flight);
   EXPECT_EQ(act(id, sagas::Act::Kind::skip, "hotell"),
             fmt::format("saga {} has no step \"hotell\"", to_string(id)));
-  EXPECT_THAT(act(id, sagas::Act::Kind::skip, "flight"), HasSubstr("only a step that may be at work"));
+  EXPECT_THAT(act(id, sagas::Act::Kind::skip, "flight"), HasSubstr("only a step that may be running"));
   EXPECT_EQ(act(id, sagas::Act::Kind::skip, "hotel"), "done");
   const auto service = open_session({{"flights/book"}});
-  EXPECT_THAT(told(poll(service)), ElementsAre("do flight 7")) << "what the operator has said it returned";
+  EXPECT_THAT(told(poll(service)), ElementsAre("do flight 7")) << "the output that the operator provided";
   EXPECT_EQ(act(id, sagas::Act::Kind::force), "done");
   EXPECT_EQ(shown(id).state, "forced");
   ASSERT_EQ(shown(id).acts.size(), 2u);
   EXPECT_EQ(shown(id).acts[0].step, "hotel");
-  EXPECT_THAT(act(id, sagas::Act::Kind::force), HasSubstr("does not run"));
+  EXPECT_THAT(act(id, sagas::Act::Kind::force), HasSubstr("is not running"));
 }
 
-// Nobody has a record of what an operator has done by hand, so those who undo it are told.
-TEST_F(DrivenSagas, UndoWhatAnOperatorHasDone) {
+// A service has no record of a manually executed step, so the compensation is flagged.
+TEST_F(DrivenSagas, CompensatesManualSteps) {
   const sagas::SagaId id = start(R"({"name": "hotel", "call": "hotels/book"},
                {"name": "mail", "call": "POST http://mail/send", "compensate": "POST http://mail/sorry"},
                {"name": "flight", "call": "flights/book"})");
-  EXPECT_THAT(act(id, sagas::Act::Kind::skip, "hotel", true), HasSubstr("has not turned back"));
+  EXPECT_THAT(act(id, sagas::Act::Kind::skip, "hotel", true), HasSubstr("is not aborted"));
   EXPECT_EQ(act(id, sagas::Act::Kind::skip, "hotel"), "done");
   EXPECT_EQ(act(id, sagas::Act::Kind::skip, "mail"), "done");
   auto service = open_session({{"hotels/book"}, {"flights/book"}});
@@ -364,24 +364,24 @@ TEST_F(DrivenSagas, UndoWhatAnOperatorHasDone) {
   ASSERT_THAT(told(undone), ElementsAre("undo hotel null"));
   EXPECT_TRUE(undone.commands[0].step->by_hand);
   EXPECT_EQ(undone.commands[0].step->output, "7");
-  EXPECT_THAT(act(id, sagas::Act::Kind::skip, "hotel"), HasSubstr("skip it as undone (--compensated)"));
+  EXPECT_THAT(act(id, sagas::Act::Kind::skip, "hotel"), HasSubstr("skip it with --compensated"));
   EXPECT_EQ(act(id, sagas::Act::Kind::skip, "hotel", true), "done");
   EXPECT_EQ(shown(id).state, "compensated");
 }
 
-TEST_F(DrivenSagas, TryAgainAtOnceWhenAskedTo) {
+TEST_F(DrivenSagas, RetryEndsBackoff) {
   const sagas::SagaId id =
       start(R"({"name": "a", "call": "hotels/book", "retry": {"first_pause": "1h", "longest_pause": "1h"}})");
   const auto service = open_session({{"hotels/book"}});
   report(service, poll(service).commands.at(0), failed("no paper"));
-  EXPECT_THAT(shown(id).waiting_for, HasSubstr("attempt 1 failed (no paper); the next is in"));
+  EXPECT_THAT(shown(id).waiting_for, HasSubstr("attempt 1 failed (no paper); the next retry is in"));
   EXPECT_THAT(poll(service).commands, IsEmpty());
   EXPECT_TRUE(coordinator().admin().retry(id).ok());
   EXPECT_EQ(poll(service).commands.size(), 1u);
 }
 
 // A service that deduplicates by key would otherwise replay the step's response and never compensate.
-TEST_F(DrivenSagas, GiveACompensationItsOwnIdempotencyKey) {
+TEST_F(DrivenSagas, CompensationHasOwnIdempotencyKey) {
   const sagas::SagaId id = start(
       R"({"name": "pay", "call": "POST http://bank/pay", "compensate": "POST http://bank/refund",
           "retry": {"first_pause": "10ms"}},

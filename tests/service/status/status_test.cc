@@ -1,4 +1,4 @@
-// What a node says of how things are: findings, the last hour, and when those who wait for a change are answered.
+// Tests findings, the time series, and long polls for the status.
 #include "coordinator/service/status/diagnostics.h"
 #include "coordinator/service/status/monitor.h"
 #include "tests/service/coordinator_fixture.h"
@@ -45,7 +45,7 @@ class StatusTest : public NodeCoordinatorTest {
   int refusals = 0;
 };
 
-TEST_F(StatusTest, NamesResourcesThatNobodyServesOnceTheyHadTimeToConnect) {
+TEST_F(StatusTest, ReportsUnservedResourcesAfterGracePeriod) {
   commit(begin_with_votes());
   roll_back(begin_with_votes());
   EXPECT_THAT(findings_after(1'000), IsEmpty());
@@ -55,30 +55,30 @@ TEST_F(StatusTest, NamesResourcesThatNobodyServesOnceTheyHadTimeToConnect) {
   EXPECT_THAT(findings_after(1'000), IsEmpty());
 }
 
-TEST_F(StatusTest, MissesAProcessThatFellSilentForAWhileAndNoneThatSaidGoodbye) {
+TEST_F(StatusTest, ReportsLostProcessButNotClosedSession) {
   const auto session = open_session({{"a"}, {"b"}});
   commit(begin_with_votes(session));
   confirm_all(session);
   coordinator().sessions().close_session(session);
   EXPECT_THAT(findings_after(15'000), IsEmpty());
   open_session({{"c"}, {"d"}});
-  EXPECT_THAT(findings_after(15'000), ElementsAre(StartsWith("No process serves c: test went away")));
+  EXPECT_THAT(findings_after(15'000), ElementsAre(StartsWith("No process serves c: test disconnected")));
   EXPECT_THAT(findings_after(600'000), IsEmpty());
 }
 
-TEST_F(StatusTest, QuotesADatabaseThatRefusesToRollBack) {
+TEST_F(StatusTest, ReportsRollbackErrorOfDatabase) {
   const auto session = open_session({{"a"}, {"b"}});
   const txn::Xid xid = begin_with_votes(session);
   roll_back(xid);
   for (const Command& each : poll(session).commands)
     coordinator().sessions().report(session,
                                     {xid, each.key, each.action, each.resource == "a", "disk full", false});
-  ASSERT_THAT(findings_after(3'000), ElementsAre(StartsWith("! b refuses to finish transactions")));
+  ASSERT_THAT(findings_after(3'000), ElementsAre(StartsWith("! b is failing to finish transactions")));
   EXPECT_EQ(told->findings[0].error, "disk full");
   EXPECT_EQ(told->findings[0].xid, to_string(xid));
 }
 
-TEST_F(StatusTest, SaysThatAResourceFallsBehindIfItConfirmsTooSlowly) {
+TEST_F(StatusTest, ReportsSlowResource) {
   const auto session = open_session({{"a"}, {"b"}});
   for (int i = 0; i < 20; ++i) commit(begin_with_votes());
   const auto confirm_one_in_each_of = [&](int seconds) {
@@ -93,23 +93,23 @@ TEST_F(StatusTest, SaysThatAResourceFallsBehindIfItConfirmsTooSlowly) {
   confirm_one_in_each_of(8);
   EXPECT_THAT(findings_after(0), IsEmpty());
   confirm_one_in_each_of(4);
-  EXPECT_THAT(findings_after(0), Contains(StartsWith("a falls behind: ")));
+  EXPECT_THAT(findings_after(0), Contains(StartsWith("a is falling behind: ")));
 }
 
-TEST_F(StatusTest, SaysWhyItsNodeIsNotReady) {
+TEST_F(StatusTest, ReportsWhyNodeIsNotReady) {
   node.set_disk_works(false);
   commit(begin_with_votes());
   EXPECT_THAT(findings_after(10'000), Contains(StartsWith("Node http:1 is not ready: ")));
 }
 
-TEST_F(StatusTest, SaysWhenMostTransactionsAreRolledBackOrOneStaysOpen) {
+TEST_F(StatusTest, ReportsRollbackRateAndLongTransaction) {
   vote(coordinator().transactions().begin(600)->xid, "a");
   for (int i = 0; i < 12; ++i) roll_back(begin());
-  EXPECT_THAT(findings_after(2'000), ElementsAre(HasSubstr("than committed: 12 against 0")));
+  EXPECT_THAT(findings_after(2'000), ElementsAre(HasSubstr("than committed: 12 versus 0")));
   EXPECT_THAT(findings_after(30'000), ElementsAre(StartsWith("A transaction has been open for 32")));
 }
 
-TEST_F(StatusTest, ListsOnlyAsManyFindingsAsAnybodyReads) {
+TEST_F(StatusTest, LimitsFindings) {
   const txn::Xid xid = begin();
   for (int i = 0; i < 30; ++i) vote(xid, std::to_string(i).c_str());
   roll_back(xid);
@@ -117,7 +117,7 @@ TEST_F(StatusTest, ListsOnlyAsManyFindingsAsAnybodyReads) {
   EXPECT_TRUE(told->has_more);
 }
 
-TEST_F(StatusTest, ARowIsHotOnlyWhileSeveralKeepWaitingForIt) {
+TEST_F(StatusTest, HotRowRequiresSustainedContention) {
   const auto session = open_session();
   std::vector<wire::Wait> waits(6);
   for (wire::Wait& each : waits) {
@@ -134,11 +134,11 @@ TEST_F(StatusTest, ARowIsHotOnlyWhileSeveralKeepWaitingForIt) {
   wait_for(500);
   EXPECT_THAT(findings_after(0), IsEmpty());
   wait_for(8'000);
-  EXPECT_THAT(findings_after(0), ElementsAre("6 transactions at a time wait for the tea in stock."));
+  EXPECT_THAT(findings_after(0), ElementsAre("6 transactions are waiting for the tea in stock."));
   EXPECT_THAT(findings_after(5'000), IsEmpty());
 }
 
-TEST_F(StatusTest, AnswersWhoWaitsAtAChangeOrWhenTheTimeIsUp) {
+TEST_F(StatusTest, LongPollReturnsOnChangeOrTimeout) {
   const txn::Xid xid = begin();
   node.pass(1'000);
   const std::string version = status().version;
@@ -147,7 +147,7 @@ TEST_F(StatusTest, AnswersWhoWaitsAtAChangeOrWhenTheTimeIsUp) {
   EXPECT_FALSE(told);
   node.pass(200);
   EXPECT_EQ(told.value().version, version);
-  // Neither of these is in the log.
+  // Neither event writes a log record.
   for (const bool by_rollback : {true, false}) {
     await(status().version, 5'000);
     by_rollback ? roll_back(xid) : (void)open_session();
@@ -157,7 +157,7 @@ TEST_F(StatusTest, AnswersWhoWaitsAtAChangeOrWhenTheTimeIsUp) {
   }
 }
 
-TEST_F(StatusTest, LetsOnlySoManyWait) {
+TEST_F(StatusTest, LimitsWaiters) {
   const std::string version = status().version;
   for (std::size_t i = 0; i <= Monitor::waiters_max; ++i) await(version, 5'000);
   EXPECT_EQ(refusals, 1);
@@ -183,7 +183,7 @@ TEST_F(StatusTest, ShowsWhenEachBranchVotedAndConfirmed) {
   }
 }
 
-TEST_F(StatusTest, ListsUnfinishedTransactionsTheOldestFirstAPageAtATime) {
+TEST_F(StatusTest, PaginatesUnfinishedTransactionsOldestFirst) {
   roll_back(begin());
   std::vector<txn::Xid> all(700);
   for (txn::Xid& each : all) each = begin();
@@ -198,7 +198,7 @@ TEST_F(StatusTest, ListsUnfinishedTransactionsTheOldestFirstAPageAtATime) {
   EXPECT_TRUE(listed == all);
 }
 
-TEST(LastHour, CountsACommitInTheSecondOfItsDecisionAndForgetsItAfterAnHour) {
+TEST(TimeSeries, CountsCommitsByDecisionTimeForOneHour) {
   LastHour hour;
   hour.led(9'100, 2, 7);
   hour.led(9'200, 1, 4);

@@ -1,4 +1,4 @@
-// Who gives way when transactions wait for each other in different databases.
+// Tests the choice of victims for deadlocks across databases.
 #include "coordinator/service/txn/deadlock_detector.h"
 
 #include <chrono>
@@ -36,7 +36,7 @@ wire::Wait wait(const std::string& xid, std::int64_t begun_ms, std::vector<std::
 
 class DeadlocksTest : public ::testing::Test {
  protected:
-  using Victims = std::vector<std::pair<std::string, std::string>>;  // with whom each gives way to
+  using Victims = std::vector<std::pair<std::string, std::string>>;  // each victim and its conflicting transaction
   Victims report(txn::SessionNumber from, std::vector<wire::Wait> waits) {
     now_ms += Deadlocks::look_every_ms;
     Victims all;
@@ -48,31 +48,31 @@ class DeadlocksTest : public ::testing::Test {
   std::uint64_t now_ms = 1'000;
 };
 
-TEST_F(DeadlocksTest, TheYoungerOfTwoThatWaitForEachOtherGivesWay) {
+TEST_F(DeadlocksTest, YoungerTransactionIsVictim) {
   EXPECT_THAT(report(one_process, {wait("old", 10, {"a"}, "b")}), IsEmpty());
   EXPECT_THAT(report(another, {wait("young", 20, {"b"}, "a")}), ElementsAre(Pair("young", "old")));
   EXPECT_THAT(report(one_process, {wait("old", 10, {"a"}, "b")}), IsEmpty());
   EXPECT_EQ(deadlocks.found(), 1u);
 }
 
-TEST_F(DeadlocksTest, OfTwoThatBeganTogetherTheHigherXidGivesWay) {
+TEST_F(DeadlocksTest, HigherXidBreaksTie) {
   EXPECT_THAT(report(one_process, {wait("x1", 10, {"a"}, "b"), wait("x2", 10, {"b"}, "a")}),
               ElementsAre(Pair("x2", "x1")));
 }
 
-TEST_F(DeadlocksTest, WhoTakesDatabasesInOneOrderNeverGivesWay) {
+TEST_F(DeadlocksTest, ConsistentLockOrderHasNoVictim) {
   EXPECT_THAT(report(one_process, {wait("x1", 10, {"a"}, "b"), wait("x2", 20, {"a"}, "b"),
                                    wait("x3", 30, {"a", "b"}, "c"), wait("x4", 40, {"b"}, "c")}),
               IsEmpty());
 }
 
-// The database itself finds those.
-TEST_F(DeadlocksTest, WhoWaitsWhereItWorksIsNoDeadlock) {
+// The database detects these deadlocks itself.
+TEST_F(DeadlocksTest, IgnoresSelfEdges) {
   EXPECT_THAT(report(one_process, {wait("x1", 10, {"a", "b"}, "a"), wait("x2", 20, {"a", "b"}, "a")}),
               IsEmpty());
 }
 
-TEST_F(DeadlocksTest, ACircleMayHaveAnyLength) {
+TEST_F(DeadlocksTest, DetectsLongCycle) {
   const std::vector<std::string> all = {"a", "b", "c", "d", "e"};
   std::vector<wire::Wait> waits;
   for (std::size_t i = 0; i < all.size(); ++i)
@@ -83,21 +83,21 @@ TEST_F(DeadlocksTest, ACircleMayHaveAnyLength) {
   EXPECT_THAT(report(one_process, waits), IsEmpty());
 }
 
-TEST_F(DeadlocksTest, SeveralCirclesEndAtOnce) {
+TEST_F(DeadlocksTest, ResolvesSeveralCyclesInOneSearch) {
   EXPECT_THAT(report(one_process, {wait("x1", 10, {"a"}, "b"), wait("x2", 20, {"b"}, "a"),
                                    wait("x3", 30, {"c"}, "d"), wait("x4", 40, {"d"}, "c")}),
               ElementsAre(Pair("x2", "x1"), Pair("x4", "x3")));
 }
 
-// Calls to two services at once may both have to wait.
-TEST_F(DeadlocksTest, OneTransactionThatWaitsInTwoProcessesIsNoDeadlock) {
+// Concurrent calls to two services may both wait.
+TEST_F(DeadlocksTest, ParallelWaitsAreNotDeadlock) {
   EXPECT_THAT(report(one_process, {wait("x1", 10, {"a"}, "b")}), IsEmpty());
   EXPECT_THAT(report(another, {wait("x1", 10, {"a"}, "c")}), IsEmpty());
   EXPECT_THAT(report(one_process, {wait("x1", 10, {"a"}, "b"), wait("x2", 20, {"c"}, "a")}),
               ElementsAre(Pair("x2", "x1")));
 }
 
-TEST_F(DeadlocksTest, AVictimIsNamedUntilItWaitsNoMore) {
+TEST_F(DeadlocksTest, ReturnsVictimWhileItWaits) {
   const auto old = wait("old", 10, {"a"}, "b");
   const auto young = wait("young", 20, {"b"}, "a");
   const auto youngest = wait("youngest", 30, {"b"}, "a");
@@ -110,23 +110,23 @@ TEST_F(DeadlocksTest, AVictimIsNamedUntilItWaitsNoMore) {
   EXPECT_EQ(deadlocks.found(), 2u);
 }
 
-TEST_F(DeadlocksTest, WhatAProcessSaidIsForgottenWhenItFallsSilent) {
+TEST_F(DeadlocksTest, ReportsExpire) {
   EXPECT_THAT(report(one_process, {wait("old", 10, {"a"}, "b")}), IsEmpty());
   now_ms += Deadlocks::valid_ms;
   EXPECT_THAT(report(another, {wait("young", 20, {"b"}, "a")}), IsEmpty());
 }
 
-TEST_F(DeadlocksTest, MoreThanThereIsRoomForIsNotTaken) {
+TEST_F(DeadlocksTest, RejectsReportsOverLimit) {
   const std::vector<wire::Wait> all(Deadlocks::names_max / 2, wait("x", 10, {"a"}, "b"));
   EXPECT_TRUE(deadlocks.report(one_process, all, now_ms));
-  EXPECT_TRUE(deadlocks.report(one_process, all, now_ms)) << "it takes the place of the first";
+  EXPECT_TRUE(deadlocks.report(one_process, all, now_ms)) << "it replaces the first";
   EXPECT_FALSE(deadlocks.report(another, {wait("y", 10, {"a"}, "b")}, now_ms));
   EXPECT_TRUE(deadlocks.report(one_process, {}, now_ms));
   EXPECT_TRUE(deadlocks.report(another, {wait("y", 10, {"a"}, "b")}, now_ms));
 }
 
-// However it is made, a report cannot keep the coordinator busy.
-TEST_F(DeadlocksTest, ManyArrowsAreNotAllFollowed) {
+// No report can monopolize the loop.
+TEST_F(DeadlocksTest, BoundsSearch) {
   std::vector<wire::Wait> waits;
   for (int i = 0; i < 300; ++i) {
     std::vector<std::string> works_in;
@@ -135,16 +135,16 @@ TEST_F(DeadlocksTest, ManyArrowsAreNotAllFollowed) {
   }
   const auto begun = std::chrono::steady_clock::now();
   EXPECT_THAT(report(one_process, waits), IsEmpty());
-  EXPECT_LT(std::chrono::steady_clock::now() - begun, std::chrono::seconds(2)) << "300 x 19,200 arrows";
+  EXPECT_LT(std::chrono::steady_clock::now() - begun, std::chrono::seconds(2)) << "300 x 19,200 edges";
 }
 
-// Transactions that lock random rows in random databases, and try again when they have to give way.
-TEST_F(DeadlocksTest, EverybodyCommitsAndTheOldestNeverGivesWay) {
+// Simulates transactions that lock rows in random databases and retry when chosen as victims.
+TEST_F(DeadlocksTest, AllCommitAndOldestIsNeverVictim) {
   struct Client {
-    std::vector<int> wants{};  // databases, in the order in which it locks its row in each
+    std::vector<int> wants{};  // databases, in locking order
     std::size_t has = 0;
     std::int64_t begun_ms = 0;
-    std::string follows{};  // begins again once that one is over
+    std::string follows{};  // the retry waits for this transaction to finish
   };
   for (std::uint64_t seed = 0; seed < 300; ++seed) {
     Random random(seed);

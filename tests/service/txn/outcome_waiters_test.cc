@@ -31,7 +31,7 @@ class WaitersTest : public ::testing::Test {
   std::vector<txn::Answer> told;
 };
 
-TEST_F(WaitersTest, WhoWaitsForTheDecisionIsToldOfIt) {
+TEST_F(WaitersTest, NotifiesOnDecision) {
   wait(Waiters::Until::decided);
   settle(Verdict::committed, false, 2);
   EXPECT_EQ(verdicts(), std::vector{Verdict::committed});
@@ -39,7 +39,7 @@ TEST_F(WaitersTest, WhoWaitsForTheDecisionIsToldOfIt) {
   EXPECT_EQ(waiters.size(), 0u);
 }
 
-TEST_F(WaitersTest, WhoWaitsForAllBranchesIsToldOnlyOnceTheyAreDone) {
+TEST_F(WaitersTest, WaitsForAllBranches) {
   wait(Waiters::Until::committed);
   settle(Verdict::committed, false, 1);
   EXPECT_TRUE(told.empty());
@@ -47,13 +47,13 @@ TEST_F(WaitersTest, WhoWaitsForAllBranchesIsToldOnlyOnceTheyAreDone) {
   EXPECT_EQ(verdicts(), std::vector{Verdict::committed});
 }
 
-TEST_F(WaitersTest, ARollbackIsToldAtOnceToWhoWantedToCommit) {
+TEST_F(WaitersTest, CommitWaiterLearnsRollbackImmediately) {
   wait(Waiters::Until::committed);
   settle(Verdict::rolled_back, false, 2);
   EXPECT_EQ(verdicts(), std::vector{Verdict::rolled_back});
 }
 
-TEST_F(WaitersTest, WhoWantedToRollBackWaitsForTheUndoing) {
+TEST_F(WaitersTest, RollbackWaiterWaitsForBranches) {
   wait(Waiters::Until::undone);
   settle(Verdict::rolled_back, false, 2);
   EXPECT_TRUE(told.empty());
@@ -61,7 +61,7 @@ TEST_F(WaitersTest, WhoWantedToRollBackWaitsForTheUndoing) {
   EXPECT_EQ(verdicts(), std::vector{Verdict::rolled_back});
 }
 
-TEST_F(WaitersTest, PatienceEnds) {
+TEST_F(WaitersTest, TimesOut) {
   wait(Waiters::Until::committed, 1'000);
   wait(Waiters::Until::committed, 2'000);
   waiters.tick(999, [](const txn::Xid&) { return pending; });
@@ -71,9 +71,8 @@ TEST_F(WaitersTest, PatienceEnds) {
   EXPECT_EQ(waiters.size(), 1u);
 }
 
-// Each step looks once at those who wait for a transaction, and not once for each whose patience ends in it:
-// that took minutes.
-TEST_F(WaitersTest, ManyMayWaitForOneTransaction) {
+// The waiters of a transaction are scanned once per bucket. One scan per expiring waiter would take minutes.
+TEST_F(WaitersTest, ScalesToManyWaitersOfOneTransaction) {
   constexpr std::size_t hasty = 100'000;
   for (std::size_t i = 0; i < hasty; ++i) wait(Waiters::Until::committed, 1'000);
   for (std::size_t i = 0; i < hasty; ++i) wait(Waiters::Until::committed, 9'000);
@@ -85,7 +84,7 @@ TEST_F(WaitersTest, ManyMayWaitForOneTransaction) {
   EXPECT_EQ(waiters.size(), 0u);
 }
 
-TEST_F(WaitersTest, PatienceEndsForEachAtItsTime) {
+TEST_F(WaitersTest, EachWaiterHasOwnDeadline) {
   for (const std::uint64_t until_ms : {3'000, 1'000, 2'000}) wait(Waiters::Until::committed, until_ms);
   for (const std::size_t count : {1, 2, 3}) {
     waiters.tick(count * 1'000 - 1, [](const txn::Xid&) { return pending; });
@@ -95,7 +94,7 @@ TEST_F(WaitersTest, PatienceEndsForEachAtItsTime) {
   }
 }
 
-TEST_F(WaitersTest, WhoIsToldMayAskAgainAtOnce) {
+TEST_F(WaitersTest, CallbackCanAddWaiter) {
   waiters.add(xid, Waiters::Until::decided, std::nullopt,
               [this](const txn::Answer&) { wait(Waiters::Until::undone); });
   settle(Verdict::committed, false);
@@ -104,7 +103,7 @@ TEST_F(WaitersTest, WhoIsToldMayAskAgainAtOnce) {
   EXPECT_EQ(verdicts(), std::vector{Verdict::committed});
 }
 
-TEST_F(WaitersTest, AtTheEndEveryoneIsTold) {
+TEST_F(WaitersTest, ShutdownCompletesAllWaiters) {
   wait(Waiters::Until::decided);
   wait(Waiters::Until::undone, 5'000);
   waiters.end([](const txn::Xid&) { return txn::Answer{Verdict::unknown}; });

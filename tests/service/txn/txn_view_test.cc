@@ -1,4 +1,4 @@
-// What operators and monitoring see of a coordinator.
+// Tests the views, metrics and readiness checks of a coordinator.
 #include "tests/service/coordinator_fixture.h"
 
 namespace vow::services {
@@ -6,7 +6,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-TEST_F(NodeCoordinatorTest, TimesDecisionsUntilTheyAreOnRecord) {
+TEST_F(NodeCoordinatorTest, MeasuresDecisionLatency) {
   node.set_disk_works(false);
   commit(begin_with_votes());
   node.turn();
@@ -34,7 +34,7 @@ TEST_F(NodeCoordinatorTest, TimesDecisionsUntilTheyAreOnRecord) {
   EXPECT_EQ(within(std::numeric_limits<double>::infinity()), 3u);
 }
 
-TEST_F(NodeCoordinatorTest, TellsMonitoringWhichCheckFails) {
+TEST_F(NodeCoordinatorTest, ExportsReadinessChecks) {
   const auto ok = [&](const std::string& check) {
     for (const Metric& each : coordinator().status().metrics())
       if (each.name == "vow_check_ok" && each.labels.at("check") == check) return each.value;
@@ -48,7 +48,7 @@ TEST_F(NodeCoordinatorTest, TellsMonitoringWhichCheckFails) {
   EXPECT_EQ(ok("serving"), 1);
 }
 
-TEST_F(NodeCoordinatorTest, MeasuresTheResourcesWithTheLargestBacklogsIfThereAreVeryMany) {
+TEST_F(NodeCoordinatorTest, ExportsOnlyLargestBacklogs) {
   std::vector<Served> serves;
   for (int i = 0; i < 1'100; ++i) serves.push_back({"r" + std::to_string(i), 1});
   const auto session = open_session(std::move(serves));
@@ -76,7 +76,7 @@ TEST_F(NodeCoordinatorTest, IsNotReadyWhileItsDiskIsFull) {
   EXPECT_NE(disk().detail.find("full"), std::string::npos);
 }
 
-TEST_F(NodeCoordinatorTest, SaysForHowLongItsDiskHangs) {
+TEST_F(NodeCoordinatorTest, ReportsDurationOfDiskStall) {
   std::vector<Check> told;
   coordinator().status().on_disk_changed([&](const Check& disk) { told.push_back(disk); });
   const auto disk = [&] { return coordinator().status().checks().at(0); };
@@ -89,7 +89,7 @@ TEST_F(NodeCoordinatorTest, SaysForHowLongItsDiskHangs) {
   node.pass(2'000);
   EXPECT_FALSE(disk().ok);
   EXPECT_THAT(disk().detail, HasSubstr("waited for 3.0 s"));
-  EXPECT_TRUE(coordinator().is_leading()) << "there is nobody else";
+  EXPECT_TRUE(coordinator().is_leading()) << "there is no other node";
   ASSERT_EQ(told.size(), 1u);
   EXPECT_THAT(told[0].detail, HasSubstr("waited for 2.0 s"));
 
@@ -101,7 +101,7 @@ TEST_F(NodeCoordinatorTest, SaysForHowLongItsDiskHangs) {
   EXPECT_TRUE(told[1].ok);
 }
 
-TEST_F(NodeCoordinatorTest, ShowsWhatATransactionWaitsFor) {
+TEST_F(NodeCoordinatorTest, ShowsWhatBlocksTransaction) {
   const txn::Xid xid = begin_with_votes();
   EXPECT_EQ(coordinator().status().show(xid)->state, "open");
   commit(xid);
@@ -119,7 +119,7 @@ TEST_F(NodeCoordinatorTest, ShowsWhatATransactionWaitsFor) {
   EXPECT_TRUE(coordinator().status().list_transactions({.state = "", .resource = "c", .limit = 10}).empty());
 }
 
-TEST_F(NodeCoordinatorTest, ShowsSessionsByTheNumbersThatTheyCallWith) {
+TEST_F(NodeCoordinatorTest, ShowsClientVisibleSessionNumbers) {
   const txn::SessionNumber session = open_session({{"a", 3}});
   ASSERT_EQ(coordinator().status().list_sessions().size(), 1u);
   const SessionShown shown = coordinator().status().list_sessions().at(0);
@@ -129,7 +129,7 @@ TEST_F(NodeCoordinatorTest, ShowsSessionsByTheNumbersThatTheyCallWith) {
   EXPECT_EQ(shown.serves[0].weight, 3);
 }
 
-TEST_F(NodeCoordinatorTest, SaysWhyATransactionWasRolledBack) {
+TEST_F(NodeCoordinatorTest, ShowsRollbackReason) {
   const txn::Xid xid = begin();
   EXPECT_EQ(vote(xid, "a", {}, txn::Ballot::refused), Verdict::rolled_back);
   node.pass(40'000);
@@ -139,7 +139,7 @@ TEST_F(NodeCoordinatorTest, SaysWhyATransactionWasRolledBack) {
   EXPECT_EQ(shown->reason, "vote_refused");
 }
 
-TEST_F(NodeCoordinatorTest, AMemberThatCannotBePromotedYetIsNamed) {
+TEST_F(NodeCoordinatorTest, RejectsPromotionOfLaggingLearner) {
   constexpr NodeId newcomer(92);
   node.set_absent(newcomer);
   std::vector<Result<void, Problem>> told;
@@ -151,14 +151,14 @@ TEST_F(NodeCoordinatorTest, AMemberThatCannotBePromotedYetIsNamed) {
   ASSERT_EQ(told.size(), 2u);
   EXPECT_TRUE(told[0].ok());
   ASSERT_FALSE(told[1].ok());
-  EXPECT_EQ(told[1].error().what, "node 92 has not caught up yet; `vow cluster status` shows how far it is");
+  EXPECT_EQ(told[1].error().what, "node 92 has not caught up yet; `vow cluster status` shows its progress");
 }
 
-TEST_F(NodeCoordinatorTest, TellsEveryoneWhereItsNodeIs) {
+TEST_F(NodeCoordinatorTest, PublishesOwnAddress) {
   EXPECT_EQ(coordinator().leader().client, "client:1");
 }
 
-TEST_F(NodeCoordinatorTest, IsReadyWhenEveryCheckIs) {
+TEST_F(NodeCoordinatorTest, IsReadyWhenAllChecksPass) {
   for (const Check& check : coordinator().status().checks())
     EXPECT_TRUE(check.ok) << check.name << ": " << check.detail;
   node.restart();

@@ -1,13 +1,13 @@
-// What a leader refuses for want of room, and what it says about that.
+// Tests the rejection of requests at limits, and the warnings about limits.
 #include "coordinator/service/status/diagnostics.h"
 #include "tests/service/coordinator_fixture.h"
 
 namespace vow::services {
 namespace {
 
-class ANodeForFewResources : public NodeCoordinatorTest {
+class ResourceLimitTest : public NodeCoordinatorTest {
  protected:
-  ANodeForFewResources() : NodeCoordinatorTest(few_resources()) {}
+  ResourceLimitTest() : NodeCoordinatorTest(few_resources()) {}
   static CoordinatorOptions few_resources() {
     CoordinatorOptions with = options();
     with.leader.transactions.open.resources_max = 3;
@@ -15,7 +15,7 @@ class ANodeForFewResources : public NodeCoordinatorTest {
   }
 };
 
-TEST_F(ANodeForFewResources, OpensSessionsForThoseThatAreThereHoweverFullItIs) {
+TEST_F(ResourceLimitTest, AcceptsKnownResourcesAtLimit) {
   (void)open_session({{"a", 1}, {"b", 1}, {"c", 1}});
   EXPECT_TRUE(coordinator().sessions().open_session({"another instance", {{"a", 1}}}).ok());
   EXPECT_TRUE(coordinator().sessions().open_session({"an initiator", {}}).ok());
@@ -23,7 +23,7 @@ TEST_F(ANodeForFewResources, OpensSessionsForThoseThatAreThereHoweverFullItIs) {
   EXPECT_EQ(refused("transactions.resources_max"), 1);
 }
 
-TEST_F(ANodeForFewResources, OpensNoSessionWithMore) {
+TEST_F(ResourceLimitTest, RejectsSessionOverLimit) {
   (void)open_session({{"a", 1}, {"b", 1}});
   const auto refused = coordinator().sessions().open_session({"test", {{"a", 1}, {"c", 1}, {"d", 1}}});
   ASSERT_FALSE(refused.ok());
@@ -33,7 +33,7 @@ TEST_F(ANodeForFewResources, OpensNoSessionWithMore) {
   (void)open_session({{"a", 1}, {"b", 1}, {"c", 1}});
 }
 
-TEST_F(NodeCoordinatorTest, AFullBacklogRefusesNewVotesAndHidesNoOutcome) {
+TEST_F(NodeCoordinatorTest, FullBacklogRejectsVotesButServesOutcomes) {
   const txn::Xid earlier = begin_with_votes();
   node.restart();
   node.until_it_leads();
@@ -46,9 +46,9 @@ TEST_F(NodeCoordinatorTest, AFullBacklogRefusesNewVotesAndHidesNoOutcome) {
   EXPECT_EQ(refused("delivery.backlog_max"), 1);
 }
 
-class ACoordinatorWithLimits : public NodeCoordinatorTest {
+class LimitsTest : public NodeCoordinatorTest {
  protected:
-  ACoordinatorWithLimits() : NodeCoordinatorTest(limited()) {}
+  LimitsTest() : NodeCoordinatorTest(limited()) {}
   static CoordinatorOptions limited() {
     CoordinatorOptions limited = options();
     limited.leader.transactions.open.open_max = 10;
@@ -57,7 +57,7 @@ class ACoordinatorWithLimits : public NodeCoordinatorTest {
   }
 };
 
-TEST_F(ACoordinatorWithLimits, CountsWhatEachOfThemRefuses) {
+TEST_F(LimitsTest, CountsRejectionsByLimit) {
   for (int i = 0; i < 5; ++i) EXPECT_EQ(vote(begin(), "a"), Verdict::taken);
   EXPECT_EQ(vote(begin(), "a"), Verdict::overloaded);
   EXPECT_EQ(coordinator().transactions().enlist({begin(), *txn::BranchName::from("a"), "a", {}, 11}).reason,
@@ -70,14 +70,14 @@ TEST_F(ACoordinatorWithLimits, CountsWhatEachOfThemRefuses) {
   EXPECT_EQ(refused("delivery.backlog_max"), 0);
 }
 
-TEST_F(ACoordinatorWithLimits, WarnsOnceWhenOneComesNearAndOnceWhenItIsReached) {
+TEST_F(LimitsTest, WarnsOnceWhenNearAndOnceWhenReached) {
   std::vector<std::string> warnings;
   coordinator().on_warning([&](const std::string& words) { warnings.push_back(words); });
   const auto room = [&] {
     const auto all = coordinator().status().checks();
-    return *std::find_if(all.begin(), all.end(), [](const Check& check) { return check.name == "room"; });
+    return *std::find_if(all.begin(), all.end(), [](const Check& check) { return check.name == "capacity"; });
   };
-  // Of as many sessions, that none leaves too little.
+  // Use a separate session for each transaction, to stay within the per-session quota.
   const auto open = [&](std::uint32_t session) {
     txn::Xid xid = begin();
     xid.session = session;
@@ -87,10 +87,10 @@ TEST_F(ACoordinatorWithLimits, WarnsOnceWhenOneComesNearAndOnceWhenItIsReached) 
   for (int i = 0; i < 10; ++i) coordinator().sessions().close_session(open_session());
   for (std::uint32_t i = 2; i < 9; ++i) open(i);
   EXPECT_THAT(warnings, ::testing::IsEmpty());
-  EXPECT_EQ(room().detail, "no limit is near");
+  EXPECT_EQ(room().detail, "usage is well below all limits");
   open(9);
   EXPECT_THAT(warnings, ::testing::ElementsAre(
-                            "8 of 10 (transactions.open_max) are in use; beyond that, requests are refused"));
+                            "8 of 10 in use (transactions.open_max); requests are rejected at the limit"));
   EXPECT_TRUE(room().ok);
   EXPECT_EQ(room().detail, warnings.at(0));
   EXPECT_EQ(findings_of(coordinator().status(), {}).at(0).what, warnings.at(0) + ".");
@@ -101,10 +101,10 @@ TEST_F(ACoordinatorWithLimits, WarnsOnceWhenOneComesNearAndOnceWhenItIsReached) 
   EXPECT_FALSE(room().ok);
   EXPECT_TRUE(findings_of(coordinator().status(), {}).at(0).critical);
   EXPECT_EQ(room().detail,
-            "transactions.open_max is reached: 10 are in use, and requests that need more are refused");
+            "limit transactions.open_max reached: 10 in use; further requests are rejected");
 }
 
-TEST(ALimit, ThatComesAndGoesIsToldOfOnceUntilItHasBeenAwayForAMinute) {
+TEST(LimitMonitor, RepeatsWarningOnlyAfterCooldown) {
   LimitWatch watch;
   const auto told = [&](std::size_t used, std::uint64_t now_s) {
     return watch.look({{"sessions.max", used, 100}}, now_s * 1'000).size();

@@ -32,7 +32,7 @@ RecentTransactions::Ended ended(std::uint32_t sequence, txn::Answer answer, std:
 const txn::Answer committed{txn::Verdict::committed};
 const txn::Answer refused{txn::Verdict::rolled_back, txn::Reason::vote_refused};
 
-TEST(RecentTransactions, RemembersWhyATransactionEnded) {
+TEST(RecentTransactions, StoresOutcome) {
   RecentTransactions recent(10);
   recent.add(ended(1, refused, 500));
   ASSERT_NE(recent.find(xid_of(1)), nullptr);
@@ -41,7 +41,7 @@ TEST(RecentTransactions, RemembersWhyATransactionEnded) {
   EXPECT_EQ(recent.find(xid_of(2)), nullptr);
 }
 
-TEST(RecentTransactions, SaysWhetherAPreparationWasCommitted) {
+TEST(RecentTransactions, MatchesCommittedPreparation) {
   RecentTransactions recent(10);
   recent.add(ended(1, committed, 500));
   recent.add(ended(2, refused, 500));
@@ -51,7 +51,7 @@ TEST(RecentTransactions, SaysWhetherAPreparationWasCommitted) {
   EXPECT_EQ(recent.committed_with(xid_of(3), preparation_of(3)), std::nullopt);
 }
 
-TEST(RecentTransactions, ForgetsTheOldestFirst) {
+TEST(RecentTransactions, EvictsOldestFirst) {
   RecentTransactions recent(3);
   for (std::uint32_t i = 1; i <= 5; ++i) recent.add(ended(i, committed, i));
   EXPECT_EQ(recent.size(), 3u);
@@ -62,7 +62,7 @@ TEST(RecentTransactions, ForgetsTheOldestFirst) {
   }
 }
 
-TEST(RecentTransactions, TakesTheLaterOfTwoWordsOnOneTransaction) {
+TEST(RecentTransactions, KeepsLaterEntryOfDuplicateXid) {
   RecentTransactions recent(2);
   recent.add(ended(1, refused, 1));
   recent.add(ended(1, committed, 2));
