@@ -1,5 +1,5 @@
-# What travels between processes, in the interface language of Apache Thrift. `vow_thrift(client OPTIONS ...)` makes the
-# library vow_thrift_client from client.thrift; include its headers as "thrift/gen/client/...".
+# `vow_thrift(client OPTIONS ...)` builds the library vow_thrift_client from client.thrift. Include its headers as
+# "thrift/gen/client/...".
 find_program(VOW_THRIFT thrift REQUIRED)
 find_program(VOW_PYTHON python3 REQUIRED)
 find_library(VOW_LIBTHRIFT libthrift.a REQUIRED)
@@ -17,18 +17,18 @@ function(vow_thrift name options)
     DEPENDS ${name}.thrift
     COMMENT "Generating from ${name}.thrift")
   add_library(vow_thrift_${name} STATIC ${sources})
-  # Generated code and Thrift's headers are not ours: none of our warnings apply.
+  # Suppress warnings in generated code and in Thrift's headers.
   target_include_directories(vow_thrift_${name} SYSTEM PUBLIC ${PROJECT_BINARY_DIR}/generated)
   target_compile_options(vow_thrift_${name} PRIVATE -w)
   if(VOW_SANITIZED)
     target_compile_options(vow_thrift_${name} PRIVATE -O0)
   endif()
-  # The archive: the shared package pulls in Qt and ICU.
+  # Link statically: the shared library pulls in Qt and ICU.
   target_link_libraries(vow_thrift_${name} PUBLIC ${VOW_LIBTHRIFT} PkgConfig::VOW_EVENT Threads::Threads)
 endfunction()
 
 vow_thrift(client moveable_types Coordinator.cpp client_types.cpp)
-# Thrift's own C++ leaves out the annotations. The scripts add calls.h, fields.h and openapi.json: see README.md.
+# Generate calls.h, fields.h and openapi.json from the annotations; see README.md.
 set(VOW_CLIENT_GENERATED ${PROJECT_BINARY_DIR}/generated/thrift/gen/client)
 add_custom_command(
   OUTPUT ${VOW_CLIENT_GENERATED}/calls.h ${VOW_CLIENT_GENERATED}/fields.h ${VOW_CLIENT_GENERATED}/openapi.json
@@ -38,9 +38,9 @@ add_custom_command(
   COMMAND ${VOW_PYTHON} -B openapi.py ${VOW_CLIENT_GENERATED}
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
   DEPENDS client.thrift interface.py cpp.py openapi.py
-  COMMENT "Describing the calls of client.thrift")
+  COMMENT "Generating API metadata from client.thrift")
 target_sources(vow_thrift_client PRIVATE ${VOW_CLIENT_GENERATED}/calls.h)
-# Thrift puts whatever number came into its enums, and looks at it afterwards, as we do.
+# Thrift stores any received number in an enum; the value is validated afterwards.
 if(VOW_SANITIZE_ADDRESS)
   target_compile_options(vow_thrift_client PUBLIC -fno-sanitize=enum)
 endif()

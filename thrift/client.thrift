@@ -1,56 +1,66 @@
-// The calls that clients, participants and operators make to a coordinator, by Thrift and by HTTP.
-// Connections are opened only by them, never by the coordinator: they fetch what it wants of them by poll().
+// The coordinator's API for clients, participants and operators, over Thrift and HTTP. The coordinator never
+// connects to its clients: participants fetch their commands with poll().
 //
-// Thrift: the framed binary protocol. Many calls may be in flight in one connection; answers come in any
-// order, each with the seqid of its call. HTTP: JSON with the same fields, for calls with the annotation
-// `http`. Fields whose names stand in the path are taken from there, and the others of a GET from the query.
+// Thrift uses framed transport and the binary protocol. Calls may be pipelined; responses arrive in any order and
+// are matched by seqid. HTTP offers the calls annotated with `http`, as JSON with the same field names. Fields
+// named in the path are read from the path, and the other fields of a GET from the query string.
 //
-// The annotations say what is checked, by Thrift and by HTTP alike. docs/openapi.json is made from them:
+// Annotations apply to both protocols and are the source of docs/openapi.json:
 //
-//   min, max   of a number, or of a text's bytes; in a list, of each element. A number is never negative
-//   count      how many elements a list may have
-//   check      what a text must be: xid, saga, branch, node, address, name, state. See CHECKS in interface.py
-//   text       in JSON the number is a text, since it may exceed 2^53
-//   json       the text is JSON itself: in requests by HTTP it stands there as it is
-//   role       who makes the call: initiator, participant, operator
-//   again      "harmless": the call may simply be repeated if there is no answer
-//   leader_only  any other node rejects the call with ask_leader, or with not_ready if it knows no leader
+//   min, max     range of a number, or of a string's length in bytes; for a list, of each element.
+//                Numbers are never negative
+//   count        maximum length of a list
+//   check        format of a string: xid, saga, branch, node, address, name or state (CHECKS in interface.py)
+//   as_string    the number is a string in JSON because it may exceed 2^53
+//   json         the string contains JSON, which HTTP embeds unquoted
+//   role         the caller: initiator, participant or operator
+//   idempotent   the call is safe to retry after a timeout
+//   leader_only  other nodes reject the call with not_leader, or with not_ready if they know no leader
 //
-// A field must be there, unless it has a default or is optional.
+// A field is required unless it is optional or has a default.
 //
-// The rules by which this file grows, so that old and new programs can always talk to each other:
-//   - The number of a field or an enumerator is never used for anything else, not even after it is retired. A
-//     retired one stays as a comment in its place.
-//   - A new field is optional, or has a default with which everything is as before. Types never change.
-//   - Readers skip fields that they do not know, but HTTP refuses them. A client takes an unknown verdict for
-//     `unknown`, and an unknown problem for `not_ready`, and asks again. A server refuses an unknown ballot
-//     or action.
-//   - Every participant knows the actions of today. A new one is sent only to sessions that have announced
-//     it, in a new field of OpenSession.
-//   - A new call has a new name. An older server answers it with Thrift's UNKNOWN_METHOD, and keeps the
-//     connection open.
+// Compatibility rules:
+//   - Field and enumerator numbers are never reused. A retired number stays as a comment.
+//   - A new field is optional or has a default that preserves the previous behavior. Types never change.
+//   - Readers skip unknown fields, except that the HTTP server rejects them. A client treats an unknown verdict as
+//     `unknown` and an unknown error code as `not_ready`, and retries. A server rejects an unknown ballot or action.
+//   - Every participant supports the current actions. A new action is sent only to sessions that announce it in a
+//     new field of OpenSessionRequest.
+//   - A new call gets a new name. An older server responds with UNKNOWN_METHOD and keeps the connection open.
 //
-// Lists hold at most 10,000 elements, and a frame 1 MiB, unless the server is configured otherwise.
+// By default, a list holds at most 10,000 elements and a frame at most 1 MiB.
 namespace cpp vow.wire
 namespace * vow.wire
 
-/** What is known of a transaction, or became of a request about it. */
+/** State of a transaction, or result of a request about it. */
 enum Verdict {
+  /** The decision to commit is replicated. Final. */
   committed = 1,
+  /** The transaction can never commit. Final. */
   rolled_back = 2,
+  /** No branch changed anything. Final. */
   nothing_to_commit = 3,
+  /** The outcome is no longer retained. */
   forgotten = 4,
+  /** The vote or enlistment was accepted. */
   taken = 5,
+  /** The decision is in progress; retry. */
   pending = 6,
+  /** No decision has been requested yet. */
   open = 7,
+  /** The request may or may not have taken effect; retry. */
   unknown = 8,
+  /** This node is not the leader. */
   ask_leader = 9,
+  /** The xid belongs to another cluster. */
   not_ours = 10,
+  /** A limit was reached; retry later. */
   overloaded = 11,
+  /** The request is malformed and had no effect. */
   invalid = 12,
 }
 
-/** Why. One that is not known is no reason to act differently. */
+/** Explanation of a verdict. Informational: clients must ignore unknown values. */
 enum Reason {
   none = 0,
   asked = 1,
@@ -85,17 +95,19 @@ enum Reason {
   members_too_old = 37,
 }
 
+/** Response to a vote, enlistment, commit, rollback or outcome query. */
 struct Answer {
   1: Verdict verdict = Verdict.unknown,
   2: Reason reason = Reason.none,
-  /** Branches that have not confirmed the end yet. */
+  /** Number of branches that have not yet confirmed the outcome. */
   3: i32 unfinished = 0,
-  /** invalid: what is wrong with the request. Nothing has changed. */
+  /** Validation error, if the verdict is `invalid`. */
   4: optional string why,
-  /** ask_leader: where clients reach the leader, if that is known. */
+  /** Thrift address of the leader, if the verdict is `not_leader` and the leader is known. */
   5: optional string leader,
 }
 
+/** Class of an error. */
 enum ProblemCode {
   ask_leader = 1,
   not_ready = 2,
@@ -106,297 +118,348 @@ enum ProblemCode {
   unknown = 7,
 }
 
-/** Why a request was not carried out. Nothing has happened, but for `unknown`. */
+/** Error response. The request had no effect unless the code is `unknown`. */
 exception Problem {
   1: ProblemCode code = ProblemCode.not_ready,
+  /** Human-readable description. */
   2: string why = "",
-  /** Where clients reach the leader, if that is known and of use. */
+  /** Thrift address of the leader, if it is known and retrying there may help. */
   3: optional string leader,
-  /** Likewise, by HTTP. */
+  /** HTTP address of the leader, under the same conditions. */
   4: optional string leader_http,
 }
 
+/** Request or response without fields. */
 struct Done {
 }
 
-/** Exactly one preparing of one branch. */
+/** Identifies a single prepare of a branch. */
 struct Preparation {
-  /** The branch's name within its transaction. */
+  /** Name of the branch, unique within its transaction. */
   1: string branch (check = "branch"),
-  /** Another one at each preparing of a branch. 0: it is not prepared yet. */
+  /** Differs for each prepare of the branch; 0 if the branch is not prepared yet. */
   2: i64 nonce (max = "1099511627775"),
 }
 
-// --- transactions
+// Transactions
 
+/** Request to begin a transaction. */
 struct Begin {
-  /** After so long nothing can commit it any more. */
+  /** Time after which the transaction can no longer commit. */
   1: i32 timeout_s (min = "1", max = "262143"),
 }
 
+/** ID of a new transaction. */
 struct Begun {
   1: string xid,
 }
 
+/** Result of preparing a branch. */
 enum Ballot {
   prepared = 1,
   read_only = 2,
   refused = 3,
 }
 
+/** Vote of a branch in phase one. */
 struct Vote {
   1: string xid (check = "xid"),
   2: string branch (check = "branch"),
   3: i64 nonce (min = "1", max = "1099511627775"),
-  /** Which instances of the participant can end the branch. */
+  /** Resource of the branch. Any process that serves it may be sent the phase-two command. */
   4: string resource (check = "name", max = "64"),
   5: Ballot ballot,
-  /** Who votes, and may hold the connection; 0: nobody that polls. */
-  6: i64 session = 0 (max = "72057594037927935", text = "true"),
-  /** Of a branch that was enlisted: as it was then. */
-  7: i64 enlistment = 0 (text = "true"),
+  /** Session of the voter, which may still hold the database connection; 0 if the voter does not poll. */
+  6: i64 session = 0 (max = "72057594037927935", as_string = "true"),
+  /** Value from the branch's enlistment; 0 if the branch was not enlisted. */
+  7: i64 enlistment = 0 (as_string = "true"),
 }
 
-/** A branch that several calls share: it votes when commit asks it to. */
+/** Registration of a branch that is shared by several calls and is prepared only at commit. */
 struct Enlistment {
   1: string xid (check = "xid"),
   2: string branch (check = "branch"),
   3: string resource (check = "name", max = "64"),
-  4: i64 session (max = "72057594037927935", text = "true"),
-  /** Drawn at random. */
-  5: i64 enlistment (text = "true"),
+  /** Session that receives the prepare command. */
+  4: i64 session (max = "72057594037927935", as_string = "true"),
+  /** Random value that the vote must repeat. */
+  5: i64 enlistment (as_string = "true"),
 }
 
-/** Work in steps that begins once its transaction is committed, and never otherwise. */
+/** Saga that starts if and only if its transaction commits. */
 struct NewSaga {
-  /** Its name and its steps: see docs/guide/sagas.md. */
+  /** Definition with the saga's name and steps; see docs/guide/sagas.md. */
   1: string saga (json = "true", max = "262144"),
-  /** What its steps may refer to as $.input. It takes the place of the input that the saga itself has. */
+  /** Value of $.input in the steps. Overrides the input in the definition. */
   2: optional string input (json = "true", max = "65536"),
-  /** The process that adds its steps as it goes, by the number in its session: if that is gone, the saga is undone. Without it, all steps are in the list. */
-  3: optional i64 owner (min = "1", text = "true"),
+  /**
+   * For a dynamic saga, the `owner` of the process that adds the steps; the saga is aborted if that process
+   * is lost. If absent, the definition lists all steps.
+   */
+  3: optional i64 owner (min = "1", as_string = "true"),
 }
 
-/** A step of a saga that a transaction does or undoes, as a command has asked for it. */
+/** Saga step that a transaction executes or compensates in response to a command. */
 struct StepOfSaga {
-  /** Both as in the command. */
+  /** The xid from the command. */
   1: string xid (check = "xid"),
+  /** The branch from the command. */
   2: string branch (check = "branch"),
+  /** True if the transaction compensates the step. */
   3: bool undoes = false,
-  /** What the step returns. */
+  /** Output of the step. */
   4: optional string output (json = "true", max = "65536"),
 }
 
+/** Request to commit a transaction. */
 struct Commit {
   1: string xid (check = "xid"),
-  /** All that must be committed, and nothing else. */
+  /** The exact set of prepared branches to commit. */
   2: list<Preparation> preparations (count = "10000"),
-  /** Wait until every branch has confirmed, at most so long; 0: answer at the decision. */
+  /** Maximum time to wait for all branches to confirm; 0 responds as soon as the decision is replicated. */
   3: i32 wait_finished_ms = 0 (max = "3600000"),
-  /** They have the transaction's xid: the second one "<xid>.1", and so on. */
+  /** Sagas to start. Their IDs are "<xid>", "<xid>.1", and so on. */
   4: list<NewSaga> sagas = [] (count = "16"),
-  /** What its program calls it, for people. The first 64 bytes are kept. */
+  /** Display name of the transaction, truncated to 64 bytes. */
   5: optional string name,
-  /** The transaction does this. It is committed only if the saga still wants it, and so once, however often it is tried. */
+  /**
+   * Saga step that this transaction performs. The transaction commits only if the saga still needs the step,
+   * so the step takes effect once however often it is retried.
+   */
   6: optional StepOfSaga step,
 }
 
+/** Request to roll back a transaction. */
 struct Rollback {
   1: string xid (check = "xid"),
-  /** Wait until every branch has undone its work, at most so long. */
+  /** Maximum time to wait for all branches to confirm the rollback. */
   2: i32 wait_finished_ms = 0 (max = "3600000"),
-  /** What its program calls it, for people. The first 64 bytes are kept. */
+  /** Display name of the transaction, truncated to 64 bytes. */
   3: optional string name,
-  /** Why it is rolled back, for people. The first 500 bytes are kept. */
+  /** Human-readable cause, truncated to 500 bytes. */
   4: optional string why,
 }
 
+/** Query for the outcome of a transaction or preparation. */
 struct Question {
   1: string xid (check = "xid"),
-  /** With nonce: of this preparation rather than of the transaction. */
+  /** Together with `nonce`, queries one preparation instead of the whole transaction. */
   2: optional string branch (check = "branch"),
   3: optional i64 nonce (min = "1", max = "1099511627775"),
-  /** The asker holds a branch of it, or began it: a transaction that nobody has heard of is then rolled back. */
+  /**
+   * True if the caller began the transaction or holds one of its branches. The query then rolls back a
+   * transaction that the leader does not know.
+   */
   4: bool involved = false,
 }
 
-// --- participants
+// Participants
 
+/** Resource that a session serves. */
 struct Served {
   1: string resource (check = "name", max = "64"),
-  /** Its share of the work, among instances of the resource. */
+  /** Relative share of the resource's commands that this session receives. */
   2: i32 weight = 1 (min = "1", max = "1000000"),
 }
 
+/** Request to open a session. */
 struct OpenSession {
-  /** For people: "payments/7f3a@host". */
+  /** Display name of the process, such as "payments/7f3a@host". */
   1: string process (min = "1", max = "256"),
-  /** Resources whose branches this process can end. None: it only begins transactions. */
+  /** Resources whose branches this process can commit and roll back. Empty if it only begins transactions. */
   2: list<Served> serves = [] (count = "10000"),
-  /** Steps of sagas that it can do and undo: "hotels/book". */
+  /** Saga steps that the process can execute and compensate, such as "hotels/book". */
   3: list<string> steps = [] (count = "1000", check = "name", max = "1000"),
-  /** Drawn by the process when it starts, and the same in all of its sessions. Needed only to run sagas. */
-  4: optional i64 owner (min = "1", text = "true"),
+  /** Random ID chosen at process start and shared by all its sessions. Required only for dynamic sagas. */
+  4: optional i64 owner (min = "1", as_string = "true"),
 }
 
-/** What a client needs to make xids. */
+/** A new session, with the values that a client needs to generate xids. */
 struct SessionOpened {
-  /** For all calls of this session. Its lower 28 bits go into xids. */
-  1: i64 session = 0 (text = "true"),
+  /** Session ID. Its low 28 bits are embedded in xids. */
+  1: i64 session = 0 (as_string = "true"),
   2: i64 cell = 0,
   3: i32 incarnation = 0,
+  /** Raft term of the leader. */
   4: i64 term = 0,
+  /** Current time on the leader's clock. */
   5: i64 clock_ms = 0,
-  /** Of silence. */
+  /** Idle time after which the session expires. */
   6: i64 expires_after_ms = 0,
+  /** Longest transaction timeout that the leader accepts. */
   7: i64 timeout_s_max = 0,
 }
 
+/** Request to close a session. */
 struct CloseSession {
-  1: i64 session (max = "72057594037927935", text = "true"),
+  1: i64 session (max = "72057594037927935", as_string = "true"),
 }
 
+/** Operation that a command asks a participant to perform. */
 enum Action {
   prepare = 1,
   commit = 2,
   rollback = 3,
-  /** These two are sent only to sessions that have announced the step. */
+  /** Sent, like compensate_step, only to sessions that announced the step. */
   do_step = 4,
   undo_step = 5,
 }
 
+/** Long poll for commands. */
 struct Poll {
-  1: i64 session (max = "72057594037927935", text = "true"),
+  1: i64 session (max = "72057594037927935", as_string = "true"),
   2: i32 commands_max = 1000 (min = "1", max = "10000"),
-  /** How long to wait for the first command. */
+  /** Maximum time to wait for the first command. */
   3: i32 wait_ms = 20000 (max = "3600000"),
 }
 
-/** A step of a saga. Whoever does it keeps a record of it, under the saga and the branch, in the same local transaction:
- * of all attempts one takes effect, and none does once the step was refused or undone. */
+/**
+ * Saga step to execute or compensate. The participant must record the step, keyed by saga and branch, in the
+ * same local transaction as its effect: at most one attempt takes effect, and none does after a refusal or
+ * compensation.
+ */
 struct StepToDo {
+  /** Name of the saga. */
   1: string saga,
+  /** Name of the step. */
   2: string name,
-  /** The same for both. */
+  /** Input of the step, identical for execution and compensation. */
   3: string input (json = "true"),
-  /** It may report `refused`, and so promise that nothing of the step will ever happen. */
+  /** True if the participant may report `refused`, which promises that the step never takes effect. */
   4: bool may_refuse = false,
-  /** undo_step may come later. */
+  /** True if a compensate_step command may follow. */
   5: bool may_be_undone = false,
-  /** undo_step: an operator has done the step by hand. So it is to be undone even if nobody has a record of it. */
+  /**
+   * For compensate_step: an operator executed the step manually, so compensate it even if there is no record
+   * of it.
+   */
   6: bool by_hand = false,
-  /** undo_step: what the step returned. Without it, the coordinator does not know whether the step was done. */
+  /**
+   * For compensate_step: the output of the step. If absent, the coordinator does not know whether the step
+   * took effect.
+   */
   7: optional string output (json = "true"),
 }
 
+/** Instruction to a participant. It is resent until it is reported as completed. */
 struct Command {
   1: Action action = Action.commit,
   2: string xid,
-  /** To prepare: without a nonce. */
+  /** Target branch. The nonce is 0 in a prepare command. */
   3: Preparation preparation,
-  /** Of a saga's step: who does it. */
+  /** Resource of the branch, or executor of the saga step. */
   4: string resource,
+  /** Attempt number, starting at 1. */
   5: i32 attempt = 1,
+  /** Set for execute_step and compensate_step. */
   6: optional StepToDo step,
 }
 
+/** Commands for a session, with the leader's clock and term. */
 struct Polled {
   1: i64 clock_ms = 0,
   2: i64 term = 0,
   3: list<Command> commands = [],
 }
 
+/** Result of one command. The xid, preparation and action are copied from the command. */
 struct Report {
   1: string xid (check = "xid"),
   2: Preparation preparation,
   3: Action action,
-  /** Finished durably. */
+  /** True if the command completed durably. */
   4: bool done,
-  /** Not done: why. The first 1,000 bytes are kept. */
+  /** Cause of the failure, truncated to 1,000 bytes. */
   5: optional string error,
-  /** Not done, and this instance cannot: give it to another. */
+  /** True if this process cannot complete the command and another one should receive it. */
   6: bool elsewhere = false,
-  /** Of a saga's step: not done, and it never will be. */
+  /** True if the saga step has not taken effect and never will. */
   7: bool refused = false,
-  /** Of a saga's step that is done. */
+  /** Output of a completed saga step. */
   8: optional string output (json = "true", max = "65536"),
 }
 
+/** Batch of command results. */
 struct Reports {
-  1: i64 session (max = "72057594037927935", text = "true"),
+  1: i64 session (max = "72057594037927935", as_string = "true"),
   2: list<Report> reports (count = "10000"),
 }
 
-/** A transaction that waits for a lock in one resource, and has work in others. */
+/** Transaction that waits for a lock in one resource while it has work in others. */
 struct Wait {
   1: string xid (check = "xid"),
-  /** When it was first begun, by the clock of sessions: a transaction that is run again keeps its age. */
+  /** Start of the first attempt, on the session clock. A retried transaction keeps its age. */
   2: i64 begun_ms (min = "1"),
+  /** Resources in which the transaction may hold locks. */
   3: list<string> works_in (count = "64", check = "name", max = "64"),
+  /** Resource in which it is blocked. */
   4: string waits_in (check = "name", max = "64"),
-  /** For people, if it is known: "the row of item with name = tea". */
+  /** Human-readable description of the awaited row, if known. */
   5: optional string row (max = "200"),
 }
 
+/** Lock waits of one process. */
 struct Waits {
-  1: i64 session (max = "72057594037927935", text = "true"),
-  /** All of this process: they replace those of the last call. */
+  1: i64 session (max = "72057594037927935", as_string = "true"),
+  /** All current waits of the process. They replace those of the previous call. */
   2: list<Wait> waits (count = "1000"),
 }
 
-/** A transaction that is to be rolled back and run again, to end a deadlock. */
+/** Transaction that must be rolled back and retried to break a deadlock. */
 struct Victim {
   1: string xid,
-  /** The oldest of those that it stands in the way of. */
+  /** The oldest transaction that the victim blocks. */
   2: string gives_way_to,
 }
 
+/** Deadlock victims among the reported waits. */
 struct Deadlocks {
   1: list<Victim> victims = [],
 }
 
-/** Transactions with which sagas began. */
+/** List of transactions that started sagas. */
 struct Sagas {
   1: list<string> xids (count = "10000", check = "xid"),
 }
 
-// --- operators
+// Operators
 
-struct Nothing {
-}
-
+/** Filter for listing transactions. */
 struct ListTransactions {
-  /** Only those in this state. */
+  /** Returns only transactions in this state. */
   1: optional string state (check = "state"),
-  /** Only those with a branch on this resource. */
+  /** Returns only transactions with a branch on this resource. */
   2: optional string resource (check = "name", max = "64"),
   3: i32 limit = 100 (min = "1", max = "10000"),
-  /** Leave out those that have ended. */
+  /** Omits finished transactions. */
   4: bool unfinished = false,
-  /** Of the unfinished ones, only those that began after this one: the next page. */
+  /** Pagination cursor: returns only unfinished transactions that began after this one. */
   5: optional string after (check = "xid"),
 }
 
+/** Selects a transaction. */
 struct Transaction {
   1: string xid (check = "xid"),
 }
 
+/** Status of a branch. */
 struct BranchShown {
   1: string branch,
   2: i64 nonce,
   3: string resource,
-  /** How far it is. */
+  /** State of the branch, such as enlisted, prepared, read_only or refused. */
   4: string standing,
-  /** How often its participant was told to end it. */
+  /** Number of phase-two commands sent for the branch. */
   5: i64 attempts,
   6: string last_error,
   7: i64 next_attempt_in_ms,
-  /** When it voted, and when it confirmed the outcome. 0: it has not, or this node did not lead then. */
+  /** Time of the vote; 0 if the branch has not voted or this node was not the leader then. */
   8: i64 voted_ms = 0,
+  /** Time at which the branch confirmed the outcome; 0 under the same conditions. */
   9: i64 confirmed_ms = 0,
 }
 
-/** An operator's word about a branch that could not finish. */
+/** Record of a branch that an operator resolved manually. */
 struct Forced {
   1: string branch,
   2: bool committed,
@@ -405,694 +468,805 @@ struct Forced {
   5: string why,
 }
 
+/** Status of a transaction. Times are in milliseconds since the Unix epoch. */
 struct TransactionShown {
   1: string xid,
   2: string state,
+  /** Name of the Reason that explains the state. */
   3: string reason,
-  /** One sentence; empty: nothing. */
+  /** Human-readable description of what blocks the transaction; empty if it is not blocked. */
   4: string waiting_for,
   5: i64 begun_ms,
   6: i64 deadline_ms,
-  /** 0: it has not ended, or this node does not remember when. */
+  /** 0 if the transaction is unfinished or this node does not know the time. */
   7: i64 ended_ms,
   8: list<BranchShown> branches,
   9: list<Forced> forced,
-  /** What its program calls it, once that has been said: with the request to commit it or to roll it back. */
+  /** Display name from the commit or rollback request; empty before that. */
   10: string name,
-  /** What whoever has asked for its rollback gave as the cause. */
+  /** Cause given in the rollback request. */
   11: string why,
-  /** When its outcome was settled. 0: it is not, or this node does not know when. */
+  /** Time of the decision; 0 if there is none or this node does not know the time. */
   12: i64 decided_ms = 0,
 }
 
+/** Selects a saga. */
 struct Saga {
   1: string saga (check = "saga"),
 }
 
+/** Filter for listing sagas. */
 struct ListSagas {
-  /** running, compensating, done, compensated or forced. */
+  /** Returns only sagas in this state: running, compensating, completed, compensated or forced. */
   1: optional string state (check = "name", max = "16"),
-  /** As its list of steps has it. */
+  /** Returns only sagas with this name. */
   2: optional string name (check = "name", max = "64"),
   3: i32 limit = 100 (min = "1", max = "10000"),
-  /** Leave out those that have ended. */
+  /** Omits finished sagas. */
   4: bool unfinished = false,
-  /** Of the unfinished ones, only those that began after this one: the next page. */
+  /** Pagination cursor: returns only unfinished sagas that began after this one. */
   5: optional string after (check = "saga"),
 }
 
+/** Status of a saga step. */
 struct StepShown {
   1: string name,
-  /** Who does it. */
+  /** Executor of the step: a participant's step name or an HTTP request. */
   2: string call,
-  /** waiting: for other steps; due; at_work; done; doubtful: it may have happened, and has to be undone; undoing; undone; refused. */
+  /**
+   * One of waiting (for other steps), ready, running, completed, in_doubt (may have taken effect and must be
+   * compensated), compensating, compensated, refused.
+   */
   3: string state,
-  /** Of this leader, at doing or undoing it. */
+  /** Attempts by the current leader to execute or compensate the step. */
   4: i64 attempts,
-  /** Of the last attempt, if that failed. */
+  /** Error of the last attempt, if it failed. */
   5: string last_error,
   6: i64 next_attempt_in_ms,
-  /** Which process has it, if it is at work there. */
+  /** Process that is running the step, if any. */
   7: string at,
   8: bool pivot,
   9: string output (json = "true"),
-  /** When the attempt began that is not answered yet; 0: there is none. */
+  /** Start of the attempt in flight; 0 if there is none. */
   10: i64 attempted_ms = 0,
 }
 
-/** What an operator has done to a saga. */
+/** Admin action applied to a saga. */
 struct ActShown {
   1: string act,
-  /** Of skip: which step. */
+  /** Name of the step, for skip. */
   2: string step,
   3: i64 at_ms,
   4: string who,
   5: string why,
 }
 
-/** What came of one attempt at a step, or at undoing it. */
+/** Result of one attempt to execute or compensate a step. */
 struct AttemptShown {
   1: string step,
   2: bool undoes,
-  /** Counted anew by each leader. */
+  /** Attempt number. Each leader counts from 1. */
   3: i64 nth,
-  /** When it was answered. */
+  /** Time at which the attempt ended. */
   4: i64 at_ms,
   5: i64 took_ms,
-  /** done, refused, not_yet or error. */
+  /** One of completed, refused, pending, error. */
   6: string came_to,
-  /** Why it was refused or failed. */
+  /** Cause of the refusal or failure. */
   7: string text,
 }
 
+/** Status of a saga. Times are in milliseconds since the Unix epoch. */
 struct SagaShown {
   1: string saga,
   2: string name,
   3: string state,
-  /** Why it has turned back. */
+  /** Cause of the abort, if the saga was aborted. */
   4: string reason,
-  /** One sentence; empty: nothing. */
+  /** Human-readable description of what blocks the saga; empty if it is not blocked. */
   5: string waiting_for,
   6: i64 begun_ms,
   7: i64 deadline_ms,
-  /** 0: it has not ended. */
+  /** 0 if the saga is unfinished. */
   8: i64 ended_ms,
   9: string input (json = "true"),
   10: list<StepShown> steps,
   11: bool paused,
   12: list<ActShown> acts,
-  /** Only in the history. */
+  /** Filled only by search_history. */
   13: list<AttemptShown> attempts,
 }
 
-/** A step that a program adds to its saga. It waits for the one before it. */
+/** Request to append a step to a dynamic saga. The step runs after the previous one. */
 struct AddStep {
   1: string saga (check = "saga"),
-  /** How many steps there are before it. So a repeated call finds its step. */
+  /** Zero-based position of the step, which makes the call idempotent. */
   2: i32 place (min = "0", max = "199"),
   3: string name (check = "name", max = "64"),
-  /** Who does it. */
+  /** Executor of the step: a participant's step name or an HTTP request. */
   4: string call (min = "1", max = "2048"),
-  /** Who undoes it, if that is a request by HTTP; "none": it has no effect. */
+  /** HTTP request that compensates the step, or "none" if the step needs no compensation. */
   5: optional string compensate (max = "2048"),
   6: optional string input (json = "true", max = "65536"),
-  /** The last one, from which on nothing is undone. */
+  /** True for the point of no return: once this step completes, the saga cannot be aborted. */
   7: bool pivot = false,
-  /** Wait until it is done or the saga has turned back, at most so long. */
+  /** Maximum time to wait until the step completes or the saga is aborted. */
   8: i32 wait_ms = 0 (max = "3600000"),
 }
 
+/** Request to end a dynamic saga. */
 struct EndSaga {
   1: string saga (check = "saga"),
-  /** Why it is to be undone; without it, the saga is complete. */
+  /** If set, aborts the saga for this reason. Otherwise the saga completes. */
   2: optional string undo (max = "500"),
 }
 
+/** Long poll for the end of a saga. */
 struct AwaitSaga {
   1: string saga (check = "saga"),
-  /** Wait until it has ended, at most so long. */
+  /** Maximum time to wait until the saga finishes. */
   2: i32 wait_ms = 0 (max = "3600000"),
 }
 
-/** How far a saga is. */
+/** Progress of a saga. */
 struct SagaStands {
-  /** running, compensating, done, compensated or forced. */
+  /** One of running, compensating, completed, compensated, forced. */
   1: string state,
-  /** Why it has turned back. */
+  /** Cause of the abort, if the saga was aborted. */
   2: string reason,
-  /** Of the step that was asked about, if it is done. */
+  /** Output of the requested step, if it has completed. */
   3: optional string output (json = "true"),
 }
 
+/** Sagas known to one node. */
 struct SagasShown {
-  /** Who lists them. */
+  /** ID of the responding node. */
   1: string node,
-  /** Only the leader knows of attempts. */
+  /** Only the leader reports attempts. */
   2: bool leading,
   3: list<SagaShown> sagas,
 }
 
+/** Admin action on a saga. */
 enum SagaAct {
   pause = 1,
   resume = 2,
   turn_back = 3,
   skip = 4,
-  /** Ends it as it is. */
+  /** Ends the saga without executing or compensating anything further. */
   force = 5,
-  /** Not on record. */
+  /** Retries failing steps immediately. Not replicated. */
   try_again = 6,
 }
 
+/** Request to apply an admin action to a saga. */
 struct ActOnSaga {
   1: string saga (check = "saga"),
   2: SagaAct act,
-  /** Of skip: the step's name. */
+  /** For skip: name of the step. */
   3: optional string step (check = "name", max = "64"),
-  /** Of skip: what the steps behind it are to find. */
+  /** For skip: output that later steps receive. */
   4: optional string output (json = "true", max = "65536"),
+  /** Name of the operator, for the audit log. */
   5: string who (min = "1", max = "128"),
+  /** Justification, for the audit log. */
   6: string why (min = "1", max = "1024"),
-  /** Of skip: the step counts as undone, and not as done. So it must be in a saga that has turned back. */
+  /** For skip: marks the step as compensated instead of completed. Required for an aborted saga. */
   7: bool undone = false,
 }
 
+/** Type of a history entry. */
 enum Kind {
   transaction = 1,
   saga = 2,
 }
 
+/** Filter for searching the history. An entry must match all given fields. */
 struct SearchHistory {
-  /** A transaction's xid, or a saga's id. */
+  /** Transaction or saga ID. */
   1: optional string id (check = "saga"),
-  /** Only these: transactions or sagas. */
   2: optional Kind kind,
-  /** Only those of this name. */
+  /** Name of the transaction or saga. */
   3: optional string name (max = "64"),
-  /** Only those that ended so: committed, rolled_back, nothing_to_commit, forced; done, compensated. */
+  /** Final state: committed, rolled_back, nothing_to_commit, forced, completed or compensated. */
   4: optional string state (check = "name", max = "20"),
-  /** Only those with a branch on this resource, or a step that it does. */
+  /** Resource of a branch or executor of a step. */
   5: optional string resource (check = "name", max = "64"),
-  /** Only those in which this text occurs: in an error, a name, an input, an output. */
+  /** Substring of an error, name, input or output. */
   6: optional string text (max = "200"),
-  /** Only those that ended after this moment. */
+  /** Lower bound of the end time. */
   7: i64 since_ms = 0 (min = "0"),
-  /** And before this one; 0: until now. */
+  /** Upper bound of the end time; 0 means now. */
   8: i64 until_ms = 0 (min = "0"),
   9: i32 limit = 100 (min = "1", max = "10000"),
 }
 
-/** A time of which something may be missing. */
+/** Time range for which a node's history may be incomplete. */
 struct Gap {
   1: i64 from_ms,
   2: i64 to_ms,
-  /** The node was there and could not write, so what it alone knew is missing too. Else it has caught up by a snapshot, and others know. */
+  /**
+   * True if the node could not write, so entries known only to it are lost. False if it caught up from a
+   * snapshot and other nodes have the entries.
+   */
   3: bool lost,
 }
 
-/** What has ended, the latest first, as one node has it on its disk. */
+/** Finished transactions and sagas from one node's history, newest first. */
 struct History {
   1: string node,
-  /** It keeps rollbacks and sagas since then; 0: it has none. */
+  /** Start of the retained rollbacks and sagas; 0 if there are none. */
   2: i64 since_ms,
-  /** It has looked back to this moment only, since it has found enough or had no more time: ask again with until_ms. 0: through all of it. */
+  /**
+   * Time at which the scan stopped because of the limit or its time budget; pass it as until_ms to continue.
+   * 0 if the scan is complete.
+   */
   3: i64 looked_back_to_ms,
   4: list<Gap> gaps,
   5: list<TransactionShown> transactions,
   6: list<SagaShown> sagas,
-  /** It keeps commits since then, of which there are more; 0: it has none. */
+  /** Start of the retained commits, which are more numerous; 0 if there are none. */
   7: i64 commits_since_ms,
 }
 
+/** Transactions known to one node. */
 struct Transactions {
-  /** Who lists them. */
+  /** ID of the responding node. */
   1: string node,
-  /** Only the leader knows of open transactions. */
+  /** Only the leader knows open transactions. */
   2: bool leading,
   3: list<TransactionShown> transactions,
 }
 
+/** Status of a session. */
 struct SessionShown {
-  1: i64 session (text = "true"),
+  1: i64 session (as_string = "true"),
   2: string process,
+  /** Time since the session was last active. */
   3: i64 silent_ms,
   4: bool polling,
   5: list<Served> serves,
-  /** How many more it serves than are listed. */
+  /** Number of served resources that are not listed. */
   6: i64 serves_left_out,
-  /** Commands that it has and has not reported on. */
+  /** Number of commands delivered but not yet reported. */
   7: i64 in_flight,
-  /** Commands that wait for its next poll. */
+  /** Number of commands waiting for the next poll. */
   8: i64 queued,
 }
 
+/** Sessions known to one node. Only the leader has sessions. */
 struct Sessions {
   1: string node,
   2: bool leading,
   3: list<SessionShown> sessions,
 }
 
+/** Command delivery status of a resource. */
 struct ResourceShown {
   1: string resource,
+  /** Number of sessions that serve the resource. */
   2: i64 instances,
-  /** Commands that wait or are on their way. */
+  /** Number of commands that are queued or in flight. */
   3: i64 backlog,
-  /** Of them, those whose last attempt failed. */
+  /** Number of commands in the backlog whose last attempt failed. */
   4: i64 failing,
-  /** How long the oldest has waited. */
+  /** Age of the oldest command in the backlog. */
   5: i64 oldest_ms,
-  /** Commands confirmed in this term. */
+  /** Number of commands confirmed in this term. */
   6: i64 done,
-  /** How long the latest of them took until they were confirmed, on average. */
+  /** Average time until confirmation of recent commands. */
   7: i64 confirms_in_ms = 0,
-  /** The latest error, while commands fail. */
+  /** Most recent error, while commands are failing. */
   8: string last_error = "",
-  /** The transaction of the oldest command. Empty: there is none, or it is a saga's step. */
+  /** Transaction of the oldest command; empty if there is none or it is a saga step. */
   9: string oldest_xid = "",
-  /** While nobody serves it: the last process that did, if that went away without closing its session, and how long ago. */
+  /**
+   * While the resource is unserved: the last process that served it, if it disappeared without closing its
+   * session.
+   */
   10: string lost_process = "",
+  /** Time since `lost_process` disappeared. */
   11: i64 lost_for_ms = 0,
 }
 
+/** Resources known to one node. Only the leader tracks resources. */
 struct Resources {
   1: string node,
   2: bool leading,
   3: list<ResourceShown> resources,
 }
 
+/** Cluster member with its peer, Thrift and HTTP addresses. */
 struct Member {
   1: string node,
-  /** leader, voter, learner; leaving: a voter until the change of members is finished. */
+  /** One of leader, voter, learner, leaving (a voter until the membership change completes). */
   2: string role,
   3: string peer,
   4: string client,
   5: string http,
-  /** How far its log agrees, durably; only the leader knows. */
+  /** Highest log index known to be durable on the member. Reported only by the leader. */
   6: optional i64 matched,
-  /** Whether it was heard from lately; only the leader knows. */
+  /** True if the member responded recently. Reported only by the leader. */
   7: optional bool active,
-  /** The name from its configuration (node.name). */
+  /** Value of the member's node.name setting. */
   8: string name = "" (max = "128"),
 }
 
+/** One node's view of the cluster. */
 struct Cluster {
-  /** Whose view this is. */
+  /** ID of the responding node. */
   1: string node,
   2: bool leading,
-  /** Empty: nobody is known to lead. */
+  /** ID of the leader; empty if unknown. */
   3: string leader,
   4: i64 term,
+  /** Raft commit index. */
   5: i64 committed,
+  /** Index of the last applied log entry. */
   6: i64 applied,
+  /** Log index of the latest snapshot. */
   7: i64 snapshot,
   8: list<Member> members,
 }
 
+/** Record format support of one member. */
 struct MemberVersion {
   1: string node,
-  /** The newest records that it understands; 0: the leader has not heard from it yet. */
+  /** Newest record version that the member supports; 0 if it has not responded to the leader yet. */
   2: i64 records,
 }
 
+/** Record format versions in the cluster. */
 struct Versions {
-  /** Of the records that are written: what all members understand. */
+  /** Record version in use, which all members support. */
   1: i64 records,
   2: list<MemberVersion> members,
 }
 
+/** Request to retry the failing branches of a transaction. */
 struct Retry {
   1: string xid (check = "xid"),
-  /** Who asks for it, for the log. */
+  /** Name of the operator, for the audit log. */
   2: string who (min = "1", max = "128"),
-  /** And why. */
+  /** Justification, for the audit log. */
   3: string why (min = "1", max = "1024"),
 }
 
+/** Request to mark a branch as resolved manually. */
 struct Force {
   1: string xid (check = "xid"),
   2: string branch (check = "branch"),
-  /** What the operator has found in the branch's database, or done there. */
+  /** Outcome that the operator found or applied in the branch's database. */
   3: bool committed,
+  /** Name of the operator, for the audit log. */
   4: string who (min = "1", max = "128"),
+  /** Justification, for the audit log. */
   5: string why (min = "1", max = "1024"),
 }
 
+/** Request to add a node with the given peer, Thrift and HTTP addresses. */
 struct AddMember {
   1: string node (check = "node"),
   2: string peer (check = "address", max = "300"),
   3: optional string client (check = "address", max = "300"),
   4: optional string http (check = "address", max = "300"),
+  /** Name of the operator, for the audit log. */
   5: string who (min = "1", max = "128"),
+  /** Justification, for the audit log. */
   6: string why (min = "1", max = "1024"),
 }
 
+/** Request to promote, remove or transfer leadership to a member. */
 struct ChangeMember {
   1: string node (check = "node"),
+  /** Name of the operator, for the audit log. */
   2: string who (min = "1", max = "128"),
+  /** Justification, for the audit log. */
   3: string why (min = "1", max = "1024"),
 }
 
-// --- named locks
+// Named locks
 
+/** Request to open a lease. */
 struct OpenLease {
-  /** Who it is, for people. */
+  /** Display name of the process. */
   1: string process (min = "1", max = "256"),
-  /** The lease ends after so long without a renewal. */
+  /** Time without renewal after which the lease expires. */
   2: i32 ttl_ms = 10000 (min = "100", max = "600000"),
 }
 
+/** Selects a lease. */
 struct OfLease {
   1: i64 lease (min = "1"),
 }
 
+/** An opened or renewed lease. */
 struct Lease {
   1: i64 lease,
-  /** Count it from when you sent the request. If it runs out before a renewal is answered, all locks of the lease are lost for good. */
+  /**
+   * Measured from when the request was sent. If it elapses before a renewal succeeds, all locks of the lease
+   * are permanently lost.
+   */
   2: i32 ttl_ms,
-  /** The numbers of requests whose locks an operator has taken away. They are lost: stop the work, and release them. */
+  /** Numbers of the requests whose locks an operator revoked. The holder must stop its work and release them. */
   3: list<i64> revoked,
 }
 
+/** Request for a named lock. */
 struct AcquireLock {
   1: i64 lease (min = "1"),
-  /** Count the requests of a lease from 1 on. If one is sent again, it finds its lock or its place in the queue. */
+  /** Sequence number within the lease, starting at 1. A repeated request finds its lock or queue position. */
   2: i64 number (min = "1"),
   3: string name (check = "name", max = "200"),
-  /** Other shared requests may hold the lock at the same time. */
+  /** True to allow other shared requests to hold the lock concurrently. */
   4: bool shared = false,
-  /** false: the lock is granted at once or not at all. */
+  /** If false, the request is granted immediately or fails as `busy`. */
   5: bool queue = true,
-  /** How long this call waits. After that the request stays in the queue, until it is released. */
+  /** Maximum time that this call waits. The request then stays queued until it is released. */
   6: i32 wait_ms = 20000 (max = "60000"),
-  /** Up to 32 requests of this lease whose locks the caller keeps while it waits. Deadlocks are found by them. */
+  /** Up to 32 requests of this lease whose locks the caller holds while waiting. Used to detect deadlocks. */
   7: list<i64> holding = [],
-  /** The lock belongs to this transaction, and is released when all of its branches have ended. */
+  /** Transaction that owns the lock. The lock is released when all its branches have finished. */
   8: optional string xid (check = "xid"),
-  /** Who in the process wants it, for people. */
+  /** Display name of the holder within the process. */
   9: string owner = "" (max = "128"),
-  /** And for what. */
+  /** Human-readable purpose. */
   10: string note = "" (max = "256"),
 }
 
-/** busy: others are in the way, and it was not to queue. ended: it was released, revoked or refused before. After any state but held and waiting, release its number and go on with a new one. */
+/**
+ * State of a lock request. After any state except held and waiting, release the request's number and use a
+ * new one.
+ */
 enum LockState {
   held = 1,
   waiting = 2,
+  /** The lock is taken and `queue` was false. */
   busy = 3,
   deadlock = 4,
+  /** The request was already released, revoked or rejected. */
   ended = 5,
   transaction_not_open = 6,
 }
 
-/** Somebody who holds a lock or waits for it. */
+/** Holder of a lock, or waiter for it. */
 struct LockRequestShown {
-  /** Empty: its lease has ended, and its transaction has not yet. */
+  /** Empty if the lease has ended but the owning transaction has not. */
   1: string process,
   2: string owner,
   3: string note,
   4: bool shared,
-  /** 0: it waits. */
+  /** Fencing token; 0 while waiting. */
   5: i64 token,
   6: i64 asked_ms,
-  /** Empty: it belongs to no transaction. */
+  /** Owning transaction; empty if there is none. */
   7: string xid,
-  /** Who has taken it away, and why; empty: nobody. */
+  /** Operator and reason of the revocation; empty if not revoked. */
   8: string revoked,
 }
 
+/** Result of a lock request. */
 struct LockAnswer {
   1: LockState state = LockState.ended,
-  /** held: the fencing token, higher than those of all earlier holders, and below 2^53. */
+  /** For held: the fencing token, greater than those of all earlier holders and less than 2^53. */
   2: optional i64 token,
-  /** waiting, busy, deadlock: one who holds the lock. */
+  /** For waiting, busy and deadlock: a current holder of the lock. */
   3: optional LockRequestShown holder,
-  /** deadlock: a holder of each of these locks waits for the next one, and the caller holds the last. */
+  /**
+   * For deadlock: the locks in the cycle. A holder of each waits for the next, and the caller holds the
+   * last.
+   */
   4: optional list<string> cycle,
 }
 
+/** Selects a lock request to release. */
 struct ReleaseLock {
   1: i64 lease (min = "1"),
   2: i64 number (min = "1"),
 }
 
+/** Filter for listing locks. */
 struct ListLocks {
-  /** Only those whose names begin so. */
+  /** Returns only locks whose names start with this prefix. */
   1: string prefix = "" (max = "200"),
   2: i32 limit = 100 (min = "1", max = "1000"),
 }
 
+/** Status of a named lock. */
 struct LockShown {
   1: string name,
-  /** Those who hold it, then those who wait, in their order. */
+  /** Holders, followed by waiters in queue order. */
   2: list<LockRequestShown> queue,
-  /** How many more there are. */
+  /** Number of requests that are not listed. */
   3: i64 left_out,
 }
 
+/** Locks known to one node. */
 struct Locks {
   1: string node,
   2: bool leading,
   3: list<LockShown> locks,
 }
 
+/** Request to revoke a lock. */
 struct RevokeLock {
   1: string name (check = "name", max = "200"),
-  /** Only if it is still held under this token; 0: whoever holds it now. */
+  /** Revokes the lock only if it is still held with this token; 0 matches any holder. */
   2: i64 token = 0,
+  /** Name of the operator, for the audit log. */
   3: string who (min = "1", max = "128"),
+  /** Justification, for the audit log. */
   4: string why (min = "1", max = "1024"),
 }
 
-// --- how things are
+// Status
 
-/** Something that needs attention. */
+/** Problem that needs an operator's attention. */
 struct Finding {
-  /** For programs: docs/operations.md lists them. */
+  /** Machine-readable type; see docs/operations.md. */
   1: string kind,
-  /** Nothing can commit, or something cannot end and keeps its locks. */
+  /** True if no transaction can commit, or one is stuck while holding locks. */
   2: bool critical,
-  /** What is wrong, and what to do: sentences for people. */
+  /** Human-readable description of the problem. */
   3: string what,
+  /** Suggested action. */
   4: string advice,
-  /** The latest error, in the words of whoever has reported it. */
+  /** Most recent error, as reported by its source. */
   5: optional string error,
-  /** What it is about. Of transactions and sagas it names one as an example. */
+  /** Affected resource. */
   6: optional string resource,
+  /** One of the affected transactions. */
   7: optional string xid,
+  /** One of the affected sagas. */
   8: optional string saga,
+  /** Affected node. */
   9: optional string node,
 }
 
-/** A place in a database where transactions have waited for locks in the last seconds. */
+/** Database row on which transactions waited for locks in the last few seconds. */
 struct HotRow {
   1: string resource,
-  /** Empty: they wait in statements of their own, for a connection, or for the database as a whole. */
+  /**
+   * Empty if the waits were in the application's own statements, for a connection, or for the whole
+   * database.
+   */
   2: string row,
-  /** How many at a time, on average. */
+  /** Average number of concurrent waiters. */
   3: i64 waiting,
 }
 
+/** A resolved deadlock. */
 struct DeadlockShown {
   1: i64 at_ms,
-  /** It was among named locks, and not among databases. */
+  /** True for a deadlock among named locks, false for one across databases. */
   2: bool of_locks,
-  /** Who had to give way: a transaction's xid, or the process whose request for a lock was refused. */
+  /** The victim's xid, or the process whose lock request was rejected. */
   3: string victim,
-  /** Names of resources or of locks. */
+  /** Resource or lock that the victim held. */
   4: string held,
+  /** Resource or lock that the victim waited for. */
   5: string wanted,
 }
 
+/** Long poll for the status. */
 struct AwaitStatus {
-  /** The version that the caller has. The answer waits until there is another one, at most wait_ms. */
+  /** Last version seen by the caller. The call waits up to wait_ms for a different version. */
   1: string after = "" (max = "32"),
   2: i32 wait_ms = 0 (max = "60000"),
 }
 
-/** How things are, at most a second ago. A node that does not lead knows only of itself. */
+/** Cluster status, at most one second old. A follower reports only on itself. */
 struct Status {
   1: string node,
   2: bool leading,
-  /** As long as it stays the same, the lists of this node need not be asked for again. */
+  /** Opaque value. While it is unchanged, lists fetched from this node are still current. */
   3: string version,
   4: i64 clock_ms,
-  /** The critical ones first. */
+  /** Critical findings come first. */
   5: list<Finding> findings,
-  /** There are more than these. */
+  /** True if `findings` was truncated. */
   6: bool has_more,
-  /** How many are unfinished. */
+  /** Number of unfinished transactions. */
   7: i64 transactions,
+  /** Number of unfinished sagas. */
   8: i64 sagas,
   9: list<HotRow> hot_rows,
-  /** The latest that this leader has ended. */
+  /** Most recent deadlocks resolved by this leader. */
   10: list<DeadlockShown> deadlocks,
 }
 
+/** Selects the samples since a given time. */
 struct ListSamples {
   1: i64 since_ms = 0,
 }
 
-/** The figures of one second. */
+/** Statistics for one second. */
 struct Sample {
   1: i64 at_ms,
   2: i64 commits,
-  /** From their beginning until their decision was proposed, in sum. */
+  /** Sum over the commits of the time from begin until the decision was proposed. */
   3: i64 took_ms,
-  /** Only the node that led then has these two. */
+  /** Reported, like `backlog`, only by the node that was the leader at the time. */
   5: optional i64 rollbacks,
-  /** Commands that participants had not confirmed. */
+  /** Number of commands not yet confirmed by participants. */
   6: optional i64 backlog,
 }
 
+/** Per-second statistics of one node. */
 struct Samples {
   1: list<Sample> samples,
 }
 
 service Coordinator {
-  /** Someone is there. Answered before any other work is waited for, and whoever leads. */
-  Done ping(1: Nothing request),
+  /** Checks that the connection is alive. Any node responds immediately, without using its event loop. */
+  Done ping(1: Done request),
 
-  // --- participants
+  // Participants
 
   /** Opens a session. */
   SessionOpened open_session(1: OpenSession request) throws (1: Problem problem)
-    (http = "POST /v1/sessions", role = "participant", again = "harmless", leader_only = "true"),
+    (http = "POST /v1/sessions", role = "participant", idempotent = "true", leader_only = "true"),
   /** Closes a session. */
   Done close_session(1: CloseSession request) throws (1: Problem problem)
     (http = "DELETE /v1/sessions/{session}", role = "participant"),
-  /** Waits for commands. One at a time for each session: a second one ends the first with nothing. Commands that are not reported on are repeated. */
+  /**
+   * Waits for commands. A second poll on the same session ends the first with an empty response. Commands
+   * are resent until they are reported.
+   */
   Polled poll(1: Poll request) throws (1: Problem problem)
-    (http = "POST /v1/sessions/{session}/poll", role = "participant", again = "harmless", leader_only = "true"),
-  /** What became of commands. */
+    (http = "POST /v1/sessions/{session}/poll", role = "participant", idempotent = "true", leader_only = "true"),
+  /** Reports the results of commands. */
   Done report(1: Reports request) throws (1: Problem problem)
     (http = "POST /v1/sessions/{session}/reports", role = "participant"),
 
-  /** Which of the transactions that wait in this process must give way, because they wait for each other across resources. To be asked every few milliseconds while one waits. */
+  /**
+   * Reports the lock waits of a process and returns the victims of cross-resource deadlocks. Call it every
+   * few milliseconds while a transaction is waiting.
+   */
   Deadlocks find_deadlocks(1: Waits request) throws (1: Problem problem)
-    (http = "POST /v1/sessions/{session}/waits", role = "participant", again = "harmless", leader_only = "true"),
+    (http = "POST /v1/sessions/{session}/waits", role = "participant", idempotent = "true", leader_only = "true"),
 
-  /** Those of which a saga still runs. Participants keep the records of its steps for as long. */
+  /**
+   * Returns those of the given xids that still have a running saga. Participants must keep the step records
+   * of these sagas.
+   */
   Sagas running_sagas(1: Sagas request) throws (1: Problem problem)
-    (http = "POST /v1/sagas/running", role = "participant", again = "harmless", leader_only = "true"),
+    (http = "POST /v1/sagas/running", role = "participant", idempotent = "true", leader_only = "true"),
 
-  // --- sagas whose steps a program adds as it goes
+  // Dynamic sagas
 
-  /** Adds a step, which is then done. */
+  /** Appends a step to a dynamic saga and runs it. */
   SagaStands add_step(1: AddStep request) throws (1: Problem problem)
-    (http = "POST /v1/sagas/{saga}/steps", role = "initiator", again = "harmless", leader_only = "true"),
-  /** No step will follow: the saga is done, or is to be undone. */
+    (http = "POST /v1/sagas/{saga}/steps", role = "initiator", idempotent = "true", leader_only = "true"),
+  /** Completes or aborts a dynamic saga. No further steps can be added. */
   SagaStands end_saga(1: EndSaga request) throws (1: Problem problem)
-    (http = "POST /v1/sagas/{saga}/end", role = "initiator", again = "harmless", leader_only = "true"),
-  /** How far a saga is, of whichever kind, or what became of it. */
+    (http = "POST /v1/sagas/{saga}/end", role = "initiator", idempotent = "true", leader_only = "true"),
+  /** Returns the state of any saga, optionally waiting until it finishes. */
   SagaStands await_saga(1: AwaitSaga request) throws (1: Problem problem)
     (http = "GET /v1/sagas/{saga}/end", role = "initiator", leader_only = "true"),
 
-  // --- transactions
+  // Transactions
 
-  /** Begins a transaction, for clients that hold no session and cannot make xids by themselves. */
+  /** Begins a transaction. For clients that have no session and therefore cannot generate xids. */
   Begun begin_transaction(1: Begin request) throws (1: Problem problem)
-    (http = "POST /v1/transactions", role = "initiator", again = "harmless", leader_only = "true"),
-  /** A branch will vote once commit asks it to. */
+    (http = "POST /v1/transactions", role = "initiator", idempotent = "true", leader_only = "true"),
+  /** Enlists a branch that will be prepared at commit. */
   Answer enlist(1: Enlistment request)
     (http = "POST /v1/transactions/{xid}/enlistments", role = "participant"),
-  /** A branch says that it is prepared, has only read, or refuses. taken: the vote counts. A branch that is prepared rolls back only on a final rolled_back. */
+  /**
+   * Records the vote of a branch. The verdict `accepted` means that the vote counts. A prepared branch may
+   * roll back only after the final verdict `rolled_back`.
+   */
   Answer vote(1: Vote request)
     (http = "POST /v1/transactions/{xid}/votes", role = "participant"),
-  /** Commits exactly these preparations. May be repeated: the answer does not change once it is final. */
+  /** Commits exactly the listed preparations. Safe to retry: a final verdict never changes. */
   Answer commit(1: Commit request)
     (http = "POST /v1/transactions/{xid}/commit", role = "initiator"),
-  /** Rolls back what is not decided yet. */
+  /** Rolls back a transaction unless it is already decided. */
   Answer rollback(1: Rollback request)
     (http = "POST /v1/transactions/{xid}/rollback", role = "initiator"),
-  /** What became of a transaction, or of one preparation in it. */
+  /** Returns the outcome of a transaction or of one of its preparations. */
   Answer outcome(1: Question request)
     (http = "GET /v1/transactions/{xid}/outcome", role = "participant"),
 
-  // The same for many requests at once, for processes whose threads share calls. The answers come in the
-  // order of the requests, once the last of them is known. A refused request does not affect the others.
+  // Batch variants of the calls above. Responses are in request order and are sent when the last one is
+  // known. A rejected request does not affect the others.
   list<Answer> enlistments(1: list<Enlistment> request),
   list<Answer> votes(1: list<Vote> request),
   list<Answer> commits(1: list<Commit> request),
   list<Answer> rollbacks(1: list<Rollback> request),
   list<Answer> outcomes(1: list<Question> request),
 
-  // --- named locks
+  // Named locks
 
-  /** Opens a lease, under which a process holds its locks. It outlives changes of the leader. */
+  /** Opens a lease under which a process holds locks. The lease survives leader changes. */
   Lease open_lease(1: OpenLease request) throws (1: Problem problem)
-    (http = "POST /v1/leases", role = "initiator", again = "harmless", leader_only = "true"),
-  /** Keeps a lease and all of its locks. not_found: they are lost. */
+    (http = "POST /v1/leases", role = "initiator", idempotent = "true", leader_only = "true"),
+  /** Renews a lease and all its locks. The error `not_found` means that the locks are lost. */
   Lease renew_lease(1: OfLease request) throws (1: Problem problem)
-    (http = "POST /v1/leases/{lease}/renew", role = "initiator", again = "harmless", leader_only = "true"),
-  /** Ends a lease, and releases its locks. */
+    (http = "POST /v1/leases/{lease}/renew", role = "initiator", idempotent = "true", leader_only = "true"),
+  /** Closes a lease and releases its locks. */
   Done close_lease(1: OfLease request) throws (1: Problem problem)
-    (http = "DELETE /v1/leases/{lease}", role = "initiator", again = "harmless", leader_only = "true"),
-  /** Asks for a lock, and waits for it. First come, first served. */
+    (http = "DELETE /v1/leases/{lease}", role = "initiator", idempotent = "true", leader_only = "true"),
+  /** Requests a lock and waits for it. Requests are granted in FIFO order. */
   LockAnswer acquire_lock(1: AcquireLock request) throws (1: Problem problem)
     (http = "POST /v1/leases/{lease}/locks/{number}", role = "initiator", leader_only = "true"),
-  /** Releases a lock, or withdraws the request, also one that has not arrived yet. A lock that a transaction holds stays. */
+  /**
+   * Releases a lock or cancels its request, even one that has not arrived yet. A lock owned by a transaction
+   * stays held.
+   */
   Done release_lock(1: ReleaseLock request) throws (1: Problem problem)
-    (http = "DELETE /v1/leases/{lease}/locks/{number}", role = "initiator", again = "harmless", leader_only = "true"),
+    (http = "DELETE /v1/leases/{lease}/locks/{number}", role = "initiator", idempotent = "true", leader_only = "true"),
 
-  // --- operators
+  // Operators
 
-  /** What needs attention, and what to do about it. It can wait until something changes. */
+  /** Returns current problems and their remedies. Optionally waits for a change. */
   Status show_status(1: AwaitStatus request) throws (1: Problem problem)
     (http = "GET /v1/status", role = "operator"),
-  /** The figures of the last hour, a second apart, as far as this node has seen them. */
+  /** Returns this node's per-second statistics for the last hour. */
   Samples list_samples(1: ListSamples request) throws (1: Problem problem)
     (http = "GET /v1/samples", role = "operator"),
-  /** Transactions that this node knows: unfinished ones, the oldest first, then those that have ended lately. */
+  /**
+   * Lists the transactions known to this node. Unfinished ones come first, oldest first, followed by
+   * recently finished ones.
+   */
   Transactions list_transactions(1: ListTransactions request) throws (1: Problem problem)
     (http = "GET /v1/transactions", role = "operator"),
-  /** What a transaction is waiting for, and why. */
+  /** Returns the state of a transaction and what blocks it. */
   TransactionShown show_transaction(1: Transaction request) throws (1: Problem problem)
     (http = "GET /v1/transactions/{xid}", role = "operator"),
-  /** Sagas that run, the oldest first, then those that have ended lately, the latest first. */
+  /** Lists sagas. Running ones come first, oldest first, followed by recently finished ones, newest first. */
   SagasShown list_sagas(1: ListSagas request) throws (1: Problem problem)
     (http = "GET /v1/sagas", role = "operator"),
-  /** How far a saga is, and what it waits for. */
+  /** Returns the state of a saga and what blocks it. */
   SagaShown show_saga(1: Saga request) throws (1: Problem problem)
     (http = "GET /v1/sagas/{saga}", role = "operator"),
-  /** Pauses a saga, lets it go on, turns it back, skips a step, ends it as it is, or tries again at once what has failed. */
+  /** Pauses, resumes, aborts, forces or retries a saga, or skips a step. */
   Done act_on_saga(1: ActOnSaga request) throws (1: Problem problem)
-    (http = "POST /v1/sagas/{saga}/act", role = "operator", leader_only = "true"),
-  /** Locks in the order of their names, with those who hold them and those who wait. */
+    (http = "POST /v1/sagas/{saga}/actions", role = "operator", leader_only = "true"),
+  /** Lists locks in name order, with their holders and waiters. */
   Locks list_locks(1: ListLocks request) throws (1: Problem problem)
     (http = "GET /v1/locks", role = "operator"),
-  /** Takes a lock from its holders. The next one gets it when they have released it, or after the time of their lease. */
+  /** Revokes a lock. The next waiter acquires it when the holders release it or their lease TTL has passed. */
   Done revoke_lock(1: RevokeLock request) throws (1: Problem problem)
     (http = "POST /v1/locks/revoke", role = "operator", leader_only = "true"),
-  /** What has ended, as this node knows it: commits and ended sagas as every node, rollbacks and attempts if it led then. */
+  /**
+   * Searches this node's history. Every node has commits and finished sagas; rollbacks and attempts are
+   * known only to the leader at the time.
+   */
   History search_history(1: SearchHistory request) throws (1: Problem problem)
     (http = "GET /v1/history", role = "operator"),
-  /** The sessions of participants and clients. */
-  Sessions list_sessions(1: Nothing request) throws (1: Problem problem)
+  /** Lists the sessions of participants and clients. */
+  Sessions list_sessions(1: Done request) throws (1: Problem problem)
     (http = "GET /v1/sessions", role = "operator"),
-  /** Resources, and what waits for them. */
-  Resources list_resources(1: Nothing request) throws (1: Problem problem)
+  /** Lists resources and their command backlogs. */
+  Resources list_resources(1: Done request) throws (1: Problem problem)
     (http = "GET /v1/resources", role = "operator"),
-  /** The cell as this node sees it. */
-  Cluster show_cluster(1: Nothing request) throws (1: Problem problem)
+  /** Returns this node's view of the cluster. */
+  Cluster show_cluster(1: Done request) throws (1: Problem problem)
     (http = "GET /v1/cluster", role = "operator"),
-  /** Which records each member understands, as the leader knows: for upgrades. */
-  Versions show_versions(1: Nothing request) throws (1: Problem problem)
+  /** Returns the record version that each member supports. Only the leader can respond. */
+  Versions show_versions(1: Done request) throws (1: Problem problem)
     (http = "GET /v1/cluster/versions", role = "operator"),
-  /** Tries the failing branches of a transaction again, now. */
+  /** Retries the failing branches of a transaction immediately. */
   Done retry_branches(1: Retry request) throws (1: Problem problem)
     (http = "POST /v1/transactions/{xid}/retry", role = "operator", leader_only = "true"),
-  /** Ends one branch that cannot finish. A record that never adds or changes a decision; the branch is shown as forced from then on. */
+  /**
+   * Marks a stuck branch as resolved manually. This never makes or changes a decision; the branch is
+   * reported as forced from then on.
+   */
   Done force(1: Force request) throws (1: Problem problem)
     (http = "POST /v1/transactions/{xid}/branches/{branch}/force", role = "operator", leader_only = "true"),
-  /** Adds a node, as a learner. */
+  /** Adds a node as a learner. */
   Done add_member(1: AddMember request) throws (1: Problem problem)
     (http = "POST /v1/cluster/members", role = "operator", leader_only = "true"),
-  /** Makes a learner a voter. */
+  /** Promotes a learner to voter. */
   Done promote_member(1: ChangeMember request) throws (1: Problem problem)
     (http = "POST /v1/cluster/members/{node}/promote", role = "operator", leader_only = "true"),
-  /** Removes a node. */
+  /** Removes a node from the cluster. */
   Done remove_member(1: ChangeMember request) throws (1: Problem problem)
     (http = "DELETE /v1/cluster/members/{node}", role = "operator", leader_only = "true"),
-  /** Hands leadership to another voter. */
+  /** Transfers leadership to another voter. */
   Done transfer_leadership(1: ChangeMember request) throws (1: Problem problem)
     (http = "POST /v1/cluster/transfer", role = "operator", leader_only = "true"),
 }

@@ -1,17 +1,16 @@
-"""Reads client.xml, which `thrift --gen xml` makes of client.thrift. The annotations are explained there."""
+"""Parses client.xml, the output of `thrift --gen xml client.thrift`. client.thrift documents the annotations."""
 from pathlib import Path
 from xml.etree import ElementTree
 
-# What a text with each `check` must be, in the words of error messages. calls/limits.cc has the functions.
+# Error message text for each `check` annotation. coordinator/api/calls/limits.cc implements the checks.
 CHECKS = {
-    "xid": "a transaction's xid, 40 characters of 0-9 and a-v as begin gives it",
-    "saga": "a saga's id: the xid of the transaction with which it began, "
-    'and ".1" and so on for its later sagas',
-    "branch": "a branch's name, 1 to 10 characters of a-z, 0-9, _ and -",
-    "node": "a node's id, a decimal number above 0 as text",
-    "address": "an address, host:port, of at most {max} bytes",
+    "xid": "a transaction ID of 40 characters from 0-9 and a-v",
+    "saga": 'a saga ID (the ID of its transaction, optionally followed by ".1", ".2", ...)',
+    "branch": "a branch name of 1 to 10 characters from a-z, 0-9, _ and -",
+    "node": "a node ID (a positive decimal number as a string)",
+    "address": "a host:port address of at most {max} bytes",
     "name": "a name of 1 to {max} bytes without control characters",
-    "state": "a transaction's state, such as open, committing or rolled_back",
+    "state": "a transaction state such as open, committing or rolled_back",
 }
 LARGEST = {"i32": 2**31 - 1, "i64": 2**63 - 1}
 NO_LIMIT = 2**64 - 1
@@ -20,12 +19,12 @@ NO_LIMIT = 2**64 - 1
 def annotations(element, *known):
     found = {each.get("key"): each.get("value") for each in element.findall("{*}annotation")}
     for key in found.keys() - known:
-        raise SystemExit(f"client.thrift: {element.get('name')} has '{key}'; expected are {', '.join(known)}")
+        raise SystemExit(f"client.thrift: {element.get('name')} has unknown annotation '{key}'; expected {', '.join(known)}")
     return found
 
 
 def type_of(element):
-    """Returns the name of a type and False, or the name of the type of a list's elements and True."""
+    """Returns (type name, False), or (element type name, True) for a list."""
     inner = element.find("{*}elemType")
     named = element if inner is None else inner
     return named.get("type-id", named.get("type")), inner is not None
@@ -33,29 +32,29 @@ def type_of(element):
 
 class Field:
     def __init__(self, element, enums):
-        notes = annotations(element, "min", "max", "count", "check", "text", "json")
+        attributes = annotations(element, "min", "max", "count", "check", "as_string", "json")
         self.name, self.doc = element.get("name"), element.get("doc")
         self.type, self.is_list = type_of(element)
-        self.words = enums.get(self.type)
-        self.check, self.is_as_text, self.is_json = notes.get("check"), "text" in notes, "json" in notes
-        self.largest = NO_LIMIT if self.is_as_text else LARGEST.get(self.type, NO_LIMIT)
-        self.min = int(notes.get("min", 1 if self.check else 0))
-        self.max = int(notes.get("max", self.largest))
-        self.count = int(notes.get("count", NO_LIMIT))
+        self.enum_names = enums.get(self.type)
+        self.check, self.as_string, self.is_json = attributes.get("check"), "as_string" in attributes, "json" in attributes
+        self.largest = NO_LIMIT if self.as_string else LARGEST.get(self.type, NO_LIMIT)
+        self.min = int(attributes.get("min", 1 if self.check else 0))
+        self.max = int(attributes.get("max", self.largest))
+        self.count = int(attributes.get("count", NO_LIMIT))
         self.default = element.findtext("{*}default/*")
         self.is_optional = element.get("required") == "optional"
-        self.is_needed = self.default is None and not self.is_optional
+        self.is_required = self.default is None and not self.is_optional
 
 
 class Call:
     def __init__(self, element):
-        notes = annotations(element, "http", "role", "again", "leader_only")
-        self.name, self.doc, self.role = element.get("name"), element.get("doc"), notes.get("role", "")
-        self.verb, _, self.path = notes.get("http", "").partition(" ")
-        self.is_harmless_again = self.verb == "GET" or "again" in notes
-        self.is_leader_only = "leader_only" in notes
-        self.takes, self.is_batch = type_of(element.find("{*}arg"))
-        self.answers, _ = type_of(element.find("{*}returns"))
+        attributes = annotations(element, "http", "role", "idempotent", "leader_only")
+        self.name, self.doc, self.role = element.get("name"), element.get("doc"), attributes.get("role", "")
+        self.verb, _, self.path = attributes.get("http", "").partition(" ")
+        self.is_idempotent = self.verb == "GET" or "idempotent" in attributes
+        self.is_leader_only = "leader_only" in attributes
+        self.request_type, self.is_batch = type_of(element.find("{*}arg"))
+        self.response_type, _ = type_of(element.find("{*}returns"))
 
 
 class Interface:
@@ -67,4 +66,5 @@ class Interface:
         for struct in root.findall("{*}struct") + root.findall("{*}exception"):
             self.structs[struct.get("name")] = [Field(each, self.enums) for each in struct]
             self.docs[struct.get("name")] = struct.get("doc")
+        self.error = root.find("{*}exception").get("name")
         self.calls = [Call(each) for each in root.findall("{*}service/{*}method")]

@@ -1,50 +1,49 @@
-"""openapi.py FOLDER writes openapi.json there: the calls that HTTP offers, and the paths for monitoring."""
+"""Usage: openapi.py DIRECTORY. Generates openapi.json for the HTTP API and the monitoring endpoints."""
 import json
 import sys
 from pathlib import Path
 
 from interface import LARGEST, NO_LIMIT, Interface
 
-ABOUT = (
-    "Distributed transactions over HTTP. Made from thrift/client.thrift, whose calls and fields these are. "
-    "A field that is not described here is an error."
+DESCRIPTION = (
+    "HTTP API of the Vow transaction coordinator, generated from thrift/client.thrift. "
+    "Requests with unknown fields are rejected."
 )
-PROBLEM = (
-    "It was not carried out. 400 invalid, 404 not_found, 410 no_session, 421 ask_leader, 500 unknown (it may "
-    "yet be carried out: ask what became of it), 503 not_ready or overloaded; also 405, 408 and 413 as HTTP "
-    "has them."
+ERROR = (
+    "The request failed: 400 invalid, 404 not_found, 410 no_session, 421 not_leader, 500 unknown (it may still "
+    "take effect; query its outcome), 503 not_ready or overloaded. 405, 408 and 413 have their standard meanings."
 )
 PATTERNS = {"xid": "^[0-9a-v]{40}$", "branch": "^[0-9a-z_-]{1,10}$"}
 
 interface = Interface(sys.argv[1])
-schemas = {}  # of the structs that are referred to
+schemas = {}  # referenced structs, by name
 
 
-def given(**members):
+def without_none(**members):
     return {key: value for key, value in members.items() if value is not None}
 
 
 def reference(name):
     if name not in schemas:
-        schemas[name] = {}  # it stands before those that it refers to
+        schemas[name] = {}  # placeholder that orders a struct before the structs it references
         schemas[name] = schema_of_struct(name, interface.structs[name])
     return {"$ref": f"#/components/schemas/{name}"}
 
 
 def schema_of_value(field):
     low, high = field.min or None, None if field.max == field.largest else field.max
-    if field.words:
-        return {"type": "string", "enum": list(field.words.values())}
-    if field.is_as_text:
+    if field.enum_names:
+        return {"type": "string", "enum": list(field.enum_names.values())}
+    if field.as_string:
         return {"type": "string", "pattern": "^[0-9]+$"}
     if field.type in LARGEST:
-        return given(type="integer", minimum=low, maximum=high)
+        return without_none(type="integer", minimum=low, maximum=high)
     if field.is_json:
         return {}  # any value
     if field.check not in (None, "name"):
-        return given(type="string", pattern=PATTERNS.get(field.check))
+        return without_none(type="string", pattern=PATTERNS.get(field.check))
     if field.type == "string":
-        return given(type="string", minLength=low, maxLength=high)
+        return without_none(type="string", minLength=low, maxLength=high)
     return {"type": "boolean"} if field.type == "bool" else reference(field.type)
 
 
@@ -52,7 +51,7 @@ def schema_of_field(field):
     if not field.is_list:
         return schema_of_value(field)
     count = None if field.count == NO_LIMIT else field.count
-    return given(type="array", items=schema_of_value(field), maxItems=count)
+    return without_none(type="array", items=schema_of_value(field), maxItems=count)
 
 
 def default_of(field):
@@ -60,19 +59,19 @@ def default_of(field):
         return None
     if field.is_list:
         return []
-    if field.type == "string" or field.is_as_text:
+    if field.type == "string" or field.as_string:
         return field.default
     number = int(field.default)
-    return field.words[number] if field.words else bool(number) if field.type == "bool" else number
+    return field.enum_names[number] if field.enum_names else bool(number) if field.type == "bool" else number
 
 
 def schema_of_struct(name, fields):
     properties = {
-        each.name: {**schema_of_field(each), **given(description=each.doc, default=default_of(each))}
+        each.name: {**schema_of_field(each), **without_none(description=each.doc, default=default_of(each))}
         for each in fields
     }
-    needed = [each.name for each in fields if each.is_needed] or None
-    return given(type="object", description=interface.docs[name], properties=properties, required=needed)
+    required = [each.name for each in fields if each.is_required] or None
+    return without_none(type="object", description=interface.docs[name], properties=properties, required=required)
 
 
 def content(schema):
@@ -82,58 +81,58 @@ def content(schema):
 def operation(call):
     summary, _, rest = call.doc.partition(". ")
     parameters, body = [], []
-    for field in interface.structs[call.takes]:
+    for field in interface.structs[call.request_type]:
         is_in_path = f"{{{field.name}}}" in call.path
         if is_in_path or call.verb == "GET":
             place = {"name": field.name, "in": "path" if is_in_path else "query", "required": is_in_path}
-            parameters.append(given(**place, description=field.doc, schema=schema_of_field(field)))
+            parameters.append(without_none(**place, description=field.doc, schema=schema_of_field(field)))
         else:
             body.append(field)
-    answer = {"description": interface.docs[call.answers] or "Answered.", **content(reference(call.answers))}
-    return given(
+    response = {"description": interface.docs[call.response_type] or "Success.", **content(reference(call.response_type))}
+    return without_none(
         operationId=call.name,
         summary=summary,
         description=rest or None,
         tags=[call.role],
         parameters=parameters or None,
-        requestBody=content(schema_of_struct(call.takes, body)) if body else None,
-        responses={"200": answer, "default": {"$ref": "#/components/responses/Problem"}},
+        requestBody=content(schema_of_struct(call.request_type, body)) if body else None,
+        responses={"200": response, "default": {"$ref": "#/components/responses/Error"}},
     )
 
 
 def monitoring(name, summary, responses, parameters=None):
     responses = {status: {"description": text} for status, text in responses.items()}
-    return {"get": given(operationId=name, summary=summary, parameters=parameters, responses=responses)}
+    return {"get": without_none(operationId=name, summary=summary, parameters=parameters, responses=responses)}
 
 
-verbose = {"name": "verbose", "in": "query", "description": "List what is well, too."}
+verbose = {"name": "verbose", "in": "query", "description": "Also list the passing checks."}
 paths = {
     "/livez": monitoring(
         "livez",
-        "Whether the node runs",
-        {200: "Its loop answers.", 503: "Its loop does not answer within a second."},
+        "Checks liveness",
+        {200: "The event loop is responsive.", 503: "The event loop did not respond within one second."},
     ),
     "/readyz": monitoring(
         "readyz",
-        "Whether the node can do its work",
-        {200: "It can.", 503: "It cannot; the text says why."},
+        "Checks readiness",
+        {200: "The node is ready.", 503: "The node is not ready; the body lists the failing checks."},
         [{**verbose, "schema": {"type": "boolean"}}],
     ),
     "/metrics": monitoring(
         "metrics",
-        "Figures for Prometheus",
-        {200: "In its text format. While the node's loop does not answer, vow_loop_answers is 0."},
+        "Returns Prometheus metrics",
+        {200: "Prometheus text format. vow_loop_responsive is 0 while the event loop is unresponsive."},
     ),
-    "/v1/openapi.json": monitoring("openapi", "This description", {200: "OpenAPI 3.1"}),
+    "/v1/openapi.json": monitoring("openapi", "Returns this document", {200: "OpenAPI 3.1"}),
 }
-problem = {"description": PROBLEM, **content(reference("Problem"))}
+error = {"description": ERROR, **content(reference(interface.error))}
 for each in interface.calls:
     if each.verb:
         paths.setdefault(each.path, {})[each.verb.lower()] = operation(each)
 description = {
     "openapi": "3.1.0",
-    "info": {"title": "Vow", "version": "1", "description": ABOUT},
+    "info": {"title": "Vow", "version": "1", "description": DESCRIPTION},
     "paths": paths,
-    "components": {"responses": {"Problem": problem}, "schemas": schemas},
+    "components": {"responses": {"Error": error}, "schemas": schemas},
 }
 Path(sys.argv[1], "openapi.json").write_text(json.dumps(description, indent=2) + "\n")

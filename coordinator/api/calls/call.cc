@@ -52,7 +52,7 @@ std::string Call::came_to() const {
 }
 
 wire::Answer Call::verdict(std::size_t nth, const txn::Answer& answer) const {
-  wire::Answer told;  // its verdict is `unknown`: ask again
+  wire::Answer told;  // the default verdict `unknown` makes the client retry
   if (const wire::Problem* why = problem(nth); why == nullptr) {
     told.verdict = static_cast<wire::Verdict::type>(answer.verdict);
     told.reason = static_cast<wire::Reason::type>(answer.reason);

@@ -1,8 +1,8 @@
-// One request, from its arrival to its answer, by Thrift or by HTTP:
+// Life cycle of a Thrift or HTTP request:
 //
-//   on the thread that reads    an Entry makes a Call of it, and checks its limits
-//   on the loop                 carry_out() asks the coordinator
-//   on the thread that writes   write(), or answer_as_json()
+//    reading thread   an Entry creates and validates the Call
+//    event loop       execute() runs the handler
+//    writing thread   write() or response_json() encodes the response
 #pragma once
 
 #include <chrono>
@@ -21,40 +21,40 @@ namespace vow::api {
 
 using Protocol = apache::thrift::protocol::TProtocol;
 
-// A batch has many requests, and is answered when the last of them is. One that is refused does not affect the
-// others.
+// A single request or a batch. A batch completes when its last request does; a rejected request does not
+// affect the others.
 class Call : public std::enable_shared_from_this<Call> {
  public:
   Call(const Method& called, std::size_t requests) : method(called), requests_(requests) {}
   virtual ~Call() = default;
 
-  // The coordinator need not be asked: the request was wrong, or asks for nothing.
+  // Returns true if the response is ready. An invalid or empty call is complete without being executed.
   [[nodiscard]] bool is_answered() const { return unanswered_ == 0; }
-  // To be called once, on the loop. `done` is called there exactly once, immediately or later.
+  // Runs the handler. Call it once, on the loop. `done` runs there exactly once, immediately or later.
   void carry_out(services::Coordinator& coordinator, std::function<void()> done);
-  // To be called instead of carry_out().
+  // Fails the call instead of executing it.
   void refuse(wire::ProblemCode::type code, const std::string& why);
 
-  // The next four are for answered calls. Writes the call's result, as in a Thrift message.
+  // The next four functions require a complete call. write() encodes the Thrift result struct.
   virtual void write(Protocol* to) const = 0;
   [[nodiscard]] virtual std::string answer_as_json() const = 0;
-  // Why a request has no answer; null if it has one.
+  // Returns the error of a request, or null if it succeeded.
   [[nodiscard]] const wire::Problem* problem(std::size_t nth = 0) const;
-  // "done", or the problem.
+  // Returns "done" or the error, for the audit log.
   [[nodiscard]] std::string came_to() const;
 
   const Method& method;
-  std::chrono::milliseconds wait{0};  // how long the request asks to wait for its answer
-  std::string act;                    // of an operator, for the log: "force by ann (disk lost)"
-  services::Poll* poll = nullptr;     // the request, if it is one; for the thread that has read it
-  CallId id;                          // for the server of the connection: where the call came from
+  std::chrono::milliseconds wait{0};  // long-poll time requested by the client
+  std::string act;                    // for admin actions: "force by ann (disk lost)"
+  services::Poll* poll = nullptr;     // set for poll requests; reading thread only
+  CallId id;                          // originating connection
 
  protected:
-  // Passes one request to its handler. When that answers, at once or later, settle() is called once.
+  // Passes one request to its handler, which leads to exactly one complete() call, immediately or later.
   virtual void ask(services::Coordinator& at, std::size_t nth) = 0;
   void settle(const services::Coordinator& at, std::size_t nth, const services::Problem* problem);
   void refuse(std::size_t nth, wire::ProblemCode::type code, const std::string& why);
-  // For calls that report problems by a verdict.
+  // Builds the response of a call that reports errors as verdicts.
   [[nodiscard]] wire::Answer verdict(std::size_t nth, const txn::Answer& answer) const;
 
   const std::size_t requests_;
@@ -65,13 +65,13 @@ class Call : public std::enable_shared_from_this<Call> {
   std::function<void()> done_;
 };
 
-// Makes the calls of one method. If a request is wrong, the new call is answered already.
+// Factory for the calls of one method. A call created from an invalid request is already complete.
 struct Entry {
   const Method& method;
-  std::shared_ptr<Call> (*from_thrift)(Protocol& from);  // throws TException if it cannot be read
+  std::shared_ptr<Call> (*from_thrift)(Protocol& from);  // throws TException on malformed input
   std::shared_ptr<Call> (*from_json)(const json::Object& from);
 };
-// Has an entry for each method of the interface file, under the method's name.
+// Returns the entries of all IDL methods, by name.
 [[nodiscard]] const std::unordered_map<std::string_view, Entry>& all_calls();
 
 }  // namespace vow::api

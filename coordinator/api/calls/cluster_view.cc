@@ -50,7 +50,7 @@ wire::Cluster view_cluster(const services::Coordinator& coordinator) {
 Result<wire::Versions, services::Problem> view_versions(const services::Coordinator& at) {
   if (!at.is_leading())
     return Failure{services::Problem{.code = services::Problem::Code::ask_leader,
-                                     .what = "only the leader knows which records others understand",
+                                     .what = "only the leader knows the record versions of the members",
                                      .leader = at.leader().client}};
   wire::Versions all;
   const auto add = [&](NodeId node, std::uint32_t records) {

@@ -1,13 +1,13 @@
-// What a node sees of its cell: who its members are, who leads, and how far each has come.
+// A node's view of the cluster: members, leader and replication progress.
 #pragma once
 
 #include "coordinator/service/coordinator.h"
 
 namespace vow::api {
 
-// On the loop.
+// Must be called on the loop.
 [[nodiscard]] wire::Cluster view_cluster(const services::Coordinator& coordinator);
-// Which records each member understands.
+// Returns the record version that each member supports.
 [[nodiscard]] Result<wire::Versions, services::Problem> view_versions(const services::Coordinator& at);
 
 }  // namespace vow::api

@@ -1,10 +1,11 @@
-// What thrift/client.thrift says of a call and of a field. The build writes it to thrift/gen/client/fields.h:
+// Metadata of the calls and fields in thrift/client.thrift. The build generates thrift/gen/client/fields.h
+// with:
 //
-//   methods::vote            the Method of each call
-//   fields_of(vote)          the Fields of each struct
-//   visit_fields(vote, f)    calls f(field, value, is_set) for each field, until it returns false
-//   fill_fields(vote, f)     likewise, but f(field, value, mark_as_set) may change the value
-//   words_of(ballot)         the names of an enumeration's values, by number
+//    methods::vote            the Method of each call
+//    fields_of(vote)          the Fields of a struct
+//    visit_fields(vote, f)    calls f(field, value, is_set) for each field until f returns false
+//    fill_fields(vote, f)     the same, but f(field, value, mark_as_set) may modify the value
+//    enum_names(ballot)       the enumerator names, by number
 #pragma once
 
 #include <array>
@@ -20,29 +21,29 @@ namespace vow::api {
 
 struct Field {
   std::string_view name;
-  bool is_needed = false;    // it is neither optional nor has a default
-  bool is_optional = false;  // it is written only if it is set
-  bool is_as_text = false;   // a number that JSON has as a text
-  bool is_json = false;      // a text that is JSON: it stands there as it is
-  std::uint64_t min = 0;     // of a number, or of a text's bytes
+  bool is_required = false;    // not optional and without a default
+  bool is_optional = false;  // encoded only if set
+  bool as_string = false;   // a number encoded as a JSON string
+  bool is_json = false;      // a string that holds JSON and is embedded unquoted
+  std::uint64_t min = 0;     // range of a number or of a string's length
   std::uint64_t max = 0;
-  std::uint64_t count = 0;  // how many elements a list may have
+  std::uint64_t count = 0;  // maximum list length
   bool (*check)(const std::string&) = nullptr;
-  // For error messages: "a whole number from 1 to 10000". The two differ in a list.
-  std::string_view expected, expected_of_value;
+  // Descriptions for error messages, such as "an integer from 1 to 10000". They differ only for lists.
+  std::string_view expected, expected_element;
 };
 
 struct Method {
   std::string_view name;
-  std::string_view verb;  // of HTTP; empty: it is not offered there
+  std::string_view verb;  // HTTP method; empty if the call is Thrift-only
   std::string_view path;  // "/v1/transactions/{xid}/votes"
   std::string_view role;
-  bool is_harmless_again = false;  // the call may simply be repeated if there is no answer
+  bool is_idempotent = false;  // safe to retry after a timeout
   bool is_leader_only = false;     // other nodes reject the call without running its handler
-  std::span<const Field> takes;
+  std::span<const Field> request_fields;
 };
 
-// The values of the annotation `check`.
+// Validators for the `check` annotation.
 [[nodiscard]] bool is_xid(const std::string& text);
 [[nodiscard]] bool is_saga(const std::string& text);
 [[nodiscard]] bool is_branch(const std::string& text);

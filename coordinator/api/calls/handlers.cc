@@ -1,6 +1,6 @@
-// What the coordinator does for each call of thrift/client.thrift. A handler has the name of its call. It runs
-// on the loop, and returns its answer or gives it to `done` later. Its request is within the limits.
-// Its first parameter, or its class, selects the service that it receives.
+// Handlers for the calls in thrift/client.thrift. A handler is named after its call and runs on the loop with
+// a validated request. It returns the response or passes it to `done` later. Its first parameter, or its
+// class, selects the service that it receives.
 #include "coordinator/api/calls/cluster_view.h"
 #include "coordinator/api/calls/typed_call.h"
 #include "thrift/gen/client/Coordinator.h"
@@ -27,10 +27,10 @@ List listed(const Coordinator& at, std::vector<Item> List::*as, std::vector<Item
 
 namespace handlers {
 
-// It has no handler, so the thread that has read it answers it.
+// Without a handler, the reading thread responds directly.
 constexpr auto ping = nullptr;
 
-// --- sessions
+// Sessions
 
 Result<wire::SessionOpened, Problem> open_session(SessionApi& at, const wire::OpenSession& request) {
   OpenSession open{request.process, {}, static_cast<std::uint64_t>(request.owner)};
@@ -64,7 +64,7 @@ auto find_deadlocks(SessionApi& at, wire::Waits request) {
   return at.find_deadlocks(session_in(request.session), std::move(request.waits));
 }
 
-// --- transactions
+// Transactions
 
 Result<wire::Begun, Problem> begin_transaction(TxnApi& at, const wire::Begin& request) {
   const auto begun = at.begin(static_cast<std::uint32_t>(request.timeout_s));
@@ -80,7 +80,7 @@ constexpr auto rollback = &TxnApi::rollback, rollbacks = rollback;
 auto outcome(TxnApi& at, const Question& asked) { return at.outcome(asked.xid, asked.of, asked.asker); }
 constexpr auto outcomes = outcome;
 
-// --- sagas
+// Sagas
 
 constexpr auto running_sagas = &SagaApi::running;
 void add_step(SagaApi& at, wire::AddStep request, Done<wire::SagaStands> done) {
@@ -111,8 +111,8 @@ auto list_sagas(Coordinator& at, const wire::ListSagas& request) {
 Result<wire::SagaShown, Problem> show_saga(StatusApi& at, const wire::Saga& request) {
   if (auto shown = at.show(saga_in(request.saga))) return *std::move(shown);
   return reject(Code::not_found,
-                fmt::format("this node knows no saga {}: it may never have begun, or have ended long "
-                            "ago or before this node was started",
+                fmt::format("saga {} not found on this node: it never started, or it finished long ago or "
+                            "before the node started",
                             request.saga));
 }
 void act_on_saga(AdminApi& at, const wire::ActOnSaga& request, Done<void> done) {
@@ -126,7 +126,7 @@ void act_on_saga(AdminApi& at, const wire::ActOnSaga& request, Done<void> done) 
          request.step, std::move(done));
 }
 
-// --- named locks
+// Named locks
 
 constexpr auto open_lease = &LockApi::open_lease;
 constexpr auto renew_lease = &LockApi::renew_lease;
@@ -138,7 +138,7 @@ auto list_locks(Coordinator& at, const wire::ListLocks& request) {
   return listed(at, &wire::Locks::locks, at.status().list_locks(request));
 }
 
-// --- status and history
+// Status and history
 
 constexpr auto show_status = &StatusApi::await_status;
 constexpr auto list_samples = &StatusApi::samples;
@@ -150,7 +150,7 @@ void search_history(Coordinator& at, const wire::SearchHistory& request, Done<wi
                      });
 }
 
-// --- operators
+// Administration
 
 auto list_transactions(Coordinator& at, const wire::ListTransactions& request) {
   return listed(at, &wire::Transactions::transactions,
@@ -162,21 +162,21 @@ auto list_transactions(Coordinator& at, const wire::ListTransactions& request) {
 }
 Result<wire::TransactionShown, Problem> show_transaction(Coordinator& at, const wire::Transaction& request) {
   if (auto shown = at.status().show(xid_in(request.xid))) return *std::move(shown);
-  const std::string advice = at.is_leading() ? "it may never have been begun, or be long forgotten"
-                                             : "this node does not lead: the leader may know more";
+  const std::string advice = at.is_leading() ? "it never began or is no longer retained"
+                                             : "this node is not the leader";
   return reject(
       Code::not_found,
-      fmt::format("this node has nothing to show of {}: {}; ask for its outcome to learn what became of it",
+      fmt::format("no details for transaction {}: {}; query its outcome instead",
                   request.xid, advice));
 }
-auto list_sessions(Coordinator& at, const wire::Nothing&) {
+auto list_sessions(Coordinator& at, const wire::Done&) {
   return listed(at, &wire::Sessions::sessions, at.status().list_sessions());
 }
-auto list_resources(Coordinator& at, const wire::Nothing&) {
+auto list_resources(Coordinator& at, const wire::Done&) {
   return listed(at, &wire::Resources::resources, at.status().list_resources());
 }
-auto show_cluster(Coordinator& at, const wire::Nothing&) { return view_cluster(at); }
-auto show_versions(Coordinator& at, const wire::Nothing&) { return view_versions(at); }
+auto show_cluster(Coordinator& at, const wire::Done&) { return view_cluster(at); }
+auto show_versions(Coordinator& at, const wire::Done&) { return view_versions(at); }
 auto retry_branches(AdminApi& at, const wire::Retry& request) { return at.retry(xid_in(request.xid)); }
 void force(AdminApi& at, const wire::Force& request, Done<void> done) {
   at.force(xid_in(request.xid), *txn::BranchName::from(request.branch), request.committed,

@@ -33,18 +33,18 @@ bool read_value(const Field& field, const json::Value& from, std::int32_t& to) {
   return to == number;
 }
 
-// A number that JSON has as a text may use all 64 bits.
+// A number encoded as a string may use all 64 bits.
 bool read_value(const Field& field, const json::Value& from, std::int64_t& to) {
   if (const auto* number = as<Poco::Int64>(from)) {
     to = *number;
-    return to >= 0 || !field.is_as_text;
+    return to >= 0 || !field.as_string;
   }
   std::optional<std::uint64_t> large;
   if (const auto* number = as<Poco::UInt64>(from)) large = *number;
   if (const auto* unquoted = as<Unquoted>(from)) large = parse_number(unquoted->text);
-  if (const auto* text = as<std::string>(from); text && field.is_as_text) large = parse_number(*text);
+  if (const auto* text = as<std::string>(from); text && field.as_string) large = parse_number(*text);
   to = static_cast<std::int64_t>(large.value_or(0));
-  return large && (to >= 0 || field.is_as_text);
+  return large && (to >= 0 || field.as_string);
 }
 
 bool read_value(const Field& field, const json::Value& from, std::string& to) {

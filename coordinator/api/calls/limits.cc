@@ -28,15 +28,15 @@ bool is_state(const std::string& text) {
 }
 
 bool is_number_within_limits(const Field& field, std::int64_t number, Mistake& mistake) {
-  const auto size = static_cast<std::uint64_t>(number);  // a negative one is larger than any limit
+  const auto size = static_cast<std::uint64_t>(number);  // negative numbers wrap above any limit
   return (size >= field.min && size <= field.max) ||
-         mistake.expected(field.expected_of_value, std::to_string(number));
+         mistake.expected(field.expected_element, std::to_string(number));
 }
 
 bool is_within_limits(const Field& field, const std::string& text, Mistake& mistake) {
   const bool fits = text.size() >= field.min && text.size() <= field.max;
   return (fits && (!field.check || field.check(text))) ||
-         mistake.expected(field.expected_of_value, vow::quoted(text));
+         mistake.expected(field.expected_element, vow::quoted(text));
 }
 
 std::string Mistake::text() const { return path_.empty() ? what_ : path_.substr(1) + ": " + what_; }

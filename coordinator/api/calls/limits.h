@@ -1,4 +1,4 @@
-// Checks whether a request keeps to the limits in the interface file, by Thrift as well as by HTTP.
+// Validates requests against the limits in the IDL, for both Thrift and HTTP.
 #pragma once
 
 #include <string>
@@ -8,17 +8,17 @@
 
 namespace vow::api {
 
-// The first thing that is wrong with a request. Its functions return false, which ends the search.
+// The first validation error in a request. The setters return false so that callers can stop validating.
 class Mistake {
  public:
   bool is(std::string what);
   bool expected(std::string_view wanted, std::string_view got);
   bool missing(const Field& field) { return expected(field.expected, "nothing: the field is missing"); }
-  // These two say where it is, from the inside out.
+  // Prepend a component to the error's path, innermost first.
   bool in(const Field& field);
   bool in_element(std::size_t index);
   [[nodiscard]] bool is_found() const { return !what_.empty(); }
-  // "preparations[1].nonce: expected a whole number from 0 to 1099511627775, got -1"
+  // Example: "preparations[1].nonce: expected an integer from 0 to 1099511627775, got -1"
   [[nodiscard]] std::string text() const;
 
  private:
@@ -28,12 +28,12 @@ class Mistake {
 bool is_number_within_limits(const Field& field, std::int64_t number, Mistake& mistake);
 bool is_within_limits(const Field& field, const std::string& text, Mistake& mistake);
 
-// For a whole request, `field` is Field().
+// Pass Field() for a top-level struct.
 template <class T>
 bool is_within_limits(const Field& field, const T& value, Mistake& mistake) {
   if constexpr (std::is_enum_v<T>) {
-    return words_of(value).contains(value) ||
-           mistake.expected(field.expected_of_value, std::to_string(value));
+    return enum_names(value).contains(value) ||
+           mistake.expected(field.expected_element, std::to_string(value));
   } else if constexpr (std::is_integral_v<T>) {
     return is_number_within_limits(field, value, mistake);
   } else if constexpr (is_list<T>) {
@@ -45,7 +45,7 @@ bool is_within_limits(const Field& field, const T& value, Mistake& mistake) {
   } else {
     return visit_fields(value, [&](const Field& each, const auto& inner, bool is_set) {
       const bool is_good =
-          is_set ? is_within_limits(each, inner, mistake) : !each.is_needed || mistake.missing(each);
+          is_set ? is_within_limits(each, inner, mistake) : !each.is_required || mistake.missing(each);
       return is_good || mistake.in(each);
     });
   }

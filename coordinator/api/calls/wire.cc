@@ -11,9 +11,9 @@ namespace {
 
 using services::number;
 
-// Texts for people are cut to these sizes.
+// Display strings are truncated to these sizes.
 constexpr std::size_t error_bytes_max = 1000, name_bytes_max = 64, why_bytes_max = 500;
-// Of all sagas of one transaction. Its record has to fit one entry of the log.
+// Limit for all sagas of a transaction, whose record must fit in one log entry.
 constexpr std::size_t saga_bytes_max = 512u << 10;
 
 txn::Preparation preparation(const std::string& branch, std::int64_t nonce) {
@@ -51,7 +51,7 @@ Result<sagas::Definition, std::string> read_saga(const wire::NewSaga& from) {
   if (!object) return Failure{object.error()};
   if (from.__isset.input) {
     const auto input = json::parse_value(from.input);
-    if (!input) return Failure{"its input is not valid JSON: " + vow::quoted(from.input)};
+    if (!input) return Failure{"the input is not valid JSON: " + vow::quoted(from.input)};
     (*object)->set("input", *input);
   }
   auto definition = sagas::read_list(**object, static_cast<std::uint64_t>(from.owner));
@@ -94,7 +94,7 @@ Result<services::Commit, std::string> from_wire(wire::Commit& from) {
   if (from.__isset.step) {
     const txn::BranchName branch = *txn::BranchName::from(from.step.branch);
     if (!branch.is_saga_step())
-      return Failure{"step.branch: expected the branch of a step's command, got " +
+      return Failure{"step.branch: expected the branch from a step command, got " +
                      vow::quoted(from.step.branch)};
     const sagas::StepName name = sagas::step_named(branch);
     to.step = {
@@ -108,7 +108,7 @@ Result<services::Commit, std::string> from_wire(wire::Commit& from) {
   }
   if (bytes <= saga_bytes_max) return to;
   return Failure{
-      fmt::format("sagas: together they have {} bytes, and {} are allowed", bytes, saga_bytes_max)};
+      fmt::format("sagas: total size of {} bytes exceeds the limit of {}", bytes, saga_bytes_max)};
 }
 
 Result<services::Rollback, std::string> from_wire(wire::Rollback& from) {

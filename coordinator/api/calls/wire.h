@@ -1,4 +1,4 @@
-// Converts between the structs of the interface and the coordinator's own types, outside of the loop.
+// Conversions between IDL structs and internal types. They run off the event loop.
 #pragma once
 
 #include <string>
@@ -18,7 +18,7 @@ struct Question {
   txn::Asker asker = txn::Asker::watcher;
 };
 
-// These take a request that is within its limits, and may move from it. The error says what else is wrong.
+// Convert a validated request, possibly moving from it. They fail on errors that the IDL cannot express.
 Result<txn::Vote, std::string> from_wire(wire::Vote& from);
 Result<txn::Enlistment, std::string> from_wire(wire::Enlistment& from);
 Result<services::Commit, std::string> from_wire(wire::Commit& from);
@@ -26,7 +26,7 @@ Result<services::Rollback, std::string> from_wire(wire::Rollback& from);
 Result<Question, std::string> from_wire(wire::Question& from);
 Result<services::Poll, std::string> from_wire(wire::Poll& from);
 Result<Reports, std::string> from_wire(wire::Reports& from);
-// Other requests reach their handler as they are.
+// Other requests are passed to their handler unchanged.
 template <class T>
 Result<T, std::string> from_wire(T& from) {
   return std::move(from);
@@ -34,7 +34,7 @@ Result<T, std::string> from_wire(T& from) {
 
 wire::Polled to_wire(const services::Polled& from);
 
-// For values that are within their limits.
+// The arguments must have been validated.
 txn::Xid xid_in(const std::string& text);
 txn::SessionNumber session_in(std::int64_t number);
 

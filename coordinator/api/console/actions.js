@@ -1,58 +1,58 @@
-// What an operator can do. Each action shows the command that does the same, and asks who does it and why.
+// Admin actions. Each shows the equivalent CLI command and prompts for the operator's name and a reason.
 //
-// An action is { title, explains, command, path, body }, where `command` has the words after `vow`. It may have
-// `flags` for the command, `isFinal` if it cannot be taken back, and `asksOutput` if it takes JSON.
-import { ask } from "cluster.js";
-import { h, update } from "dom.js";
-import { section } from "components.js";
+// An action is { title, description, command, path, body }, where `command` holds the arguments of `vow`. Optional:
+// `flags` for the command, `isFinal` if it is irreversible, and `asksOutput` if it accepts a JSON output.
+import { callApi } from "./cluster.js";
+import { h, update } from "./dom.js";
+import { section } from "./components.js";
 
-// Names come from participants, and the command may be pasted into a shell.
-function shellWord(word) {
+// Quotes an argument: names come from participants, and the command may be pasted into a shell.
+function shellQuote(word) {
   if (/^[\w./:,-]+$/.test(word)) return word;
   if (/^[ -&(-[\]-~]*$/.test(word)) return `'${word}'`;
-  const byte = (one) => `\\x${one.toString(16).padStart(2, "0")}`;
-  return `$'${word.replace(/[^\w ./:,-]/gu, (one) => [...new TextEncoder().encode(one)].map(byte).join(""))}'`;
+  const byte = (value) => `\\x${value.toString(16).padStart(2, "0")}`;
+  return `$'${word.replace(/[^\w ./:,-]/gu, (char) => [...new TextEncoder().encode(char)].map(byte).join(""))}'`;
 }
 
-function commandOf({ command, flags = [] }, why, output) {
+function renderCommand({ command, flags = [] }, reason, output) {
   const [group, verb, ...names] = command;
   const result = output ? ["--result", output] : [];
-  const options = [...flags, ...result, "--endpoints", location.origin, "--reason", why || "why"];
-  const rest = names.some((each) => each.startsWith("-")) ? [...options, "--", ...names] : [...names, ...options];
-  return h("code.command", ["vow", group, verb, ...rest].map(shellWord).join(" "));
+  const options = [...flags, ...result, "--endpoints", location.origin, "--reason", reason || "REASON"];
+  const rest = names.some((item) => item.startsWith("-")) ? [...options, "--", ...names] : [...names, ...options];
+  return h("code.command", ["vow", group, verb, ...rest].map(shellQuote).join(" "));
 }
 
-async function carryOut(action, { who, why, output }) {
-  let body = JSON.stringify({ ...action.body, who, why });
+async function execute(action, { operator_name, reason, output }) {
+  let body = JSON.stringify({ ...action.body, operator_name, reason });
   if (output) {
     try {
       JSON.parse(output);
     } catch (error) {
-      throw new Error(`Nothing was done. The output must be JSON: ${error.message}`);
+      throw new Error(`Not submitted: the output is not valid JSON: ${error.message}`);
     }
-    body = `${body.slice(0, -1)},"output":${output}}`; // as it was typed, so that no number is rounded
+    body = `${body.slice(0, -1)},"output":${output}}`; // verbatim, so that large numbers are not rounded
   }
-  await ask(action.path, {}, { body, timeoutMs: 20e3 }).catch(({ code, message }) => {
+  await callApi(action.path, {}, { body, timeoutMs: 20e3 }).catch(({ code, message }) => {
     const isUnknown = !code || code === "unknown";
-    throw new Error(`${isUnknown ? "It may or may not have been done" : "It was not done"}: ${message}`);
+    throw new Error(`${isUnknown ? "The action may or may not have been applied" : "The action failed"}: ${message}`);
   });
 }
 
 let operator = "";
 
 function confirm(action) {
-  const command = h("div", commandOf(action));
+  const command = h("div", renderCommand(action));
   const result = h("p.result", { role: "alert" });
   const submit = h(`button.${action.isFinal ? "critical" : "primary"}`, action.title);
   const close = h("button", { type: "button", onclick: () => dialog.close() }, "Cancel");
   const entered = () => Object.fromEntries(new FormData(form));
   const onsubmit = async (event) => {
     event.preventDefault();
-    operator = entered().who;
+    operator = entered().operator_name;
     submit.disabled = true;
     try {
-      await carryOut(action, entered());
-      update(result, "It is done.");
+      await execute(action, entered());
+      update(result, "Action completed.");
       update(close, "Close");
       close.focus();
     } catch (error) {
@@ -62,12 +62,12 @@ function confirm(action) {
   };
   const form = h(
     "form",
-    { onsubmit, oninput: () => update(command, commandOf(action, entered().why, entered().output)) },
+    { onsubmit, oninput: () => update(command, renderCommand(action, entered().reason, entered().output)) },
     h("h2", { id: "action" }, action.title),
-    h("p", action.explains, action.isFinal && h("b", " This cannot be taken back.")),
-    h("label", "Your name", h("input", { name: "who", required: true, maxlength: 128, value: operator })),
-    h("label", "Reason, for the record", h("input", { name: "why", required: true, maxlength: 1024 })),
-    action.asksOutput && h("label", "Its output as JSON, if later steps need it", h("input", { name: "output" })),
+    h("p", action.description, action.isFinal && h("b", " This cannot be undone.")),
+    h("label", "Your name", h("input", { name: "operator_name", required: true, maxlength: 128, value: operator })),
+    h("label", "Reason (logged)", h("input", { name: "reason", required: true, maxlength: 1024 })),
+    action.asksOutput && h("label", "Step output as JSON (optional)", h("input", { name: "output" })),
     command,
     result,
     h("div.buttons", close, submit),
@@ -83,7 +83,7 @@ export function button(action) {
 }
 
 export function actions(all) {
-  const row = (each) => h("div.action", button(each), h("div", h("p", each.explains), commandOf(each)));
-  const possible = all.flat().filter(Boolean);
-  return possible.length > 0 && section("What you can do", h("div.card", possible.map(row)));
+  const row = (item) => h("div.action", button(item), h("div", h("p", item.description), renderCommand(item)));
+  const available = all.flat().filter(Boolean);
+  return available.length > 0 && section("Actions", h("div.card", available.map(row)));
 }

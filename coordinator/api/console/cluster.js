@@ -1,36 +1,36 @@
-// Asks the cell, keeps its status up to date, and moves to another member if the node that serves the page is gone.
+// API client. Keeps the cluster status current and fails over to another member if the serving node goes down.
 //
-// All calls go to the node that serves the page, which passes them on to the member that they name. So one tunnel or
-// one port of a container is enough.
+// All calls go to the node that served the page, which relays them to the requested member, so a single tunnel or
+// container port is enough.
 
 const waitMs = 3000;
-const patienceMs = 1500;
+const requestTimeoutMs = 1500;
 
-export const cell = {
-  status: undefined, // GET /v1/status, of the leader if there is one
-  cluster: undefined, // GET /v1/cluster, likewise
-  problem: "", // why these two may be out of date
+export const store = {
+  status: undefined, // GET /v1/status, from the leader if there is one
+  cluster: undefined, // GET /v1/cluster, from the same node
+  error: "", // set while the fields above may be stale
 };
 let clockAheadMs = 0;
 
-// By the coordinator's clock, since the reader's may be wrong.
+// Returns the time on the coordinator's clock, because the browser's clock may be wrong.
 export const now = () => performance.now() + clockAheadMs;
 
-export function queryOf(fields) {
+export function queryString(fields) {
   const query = new URLSearchParams(Object.entries(fields).filter(([, value]) => value)).toString();
   return query && `?${query}`;
 }
 
-// Inputs and outputs of sagas may have numbers that JavaScript would round.
-function exactly(key, value, context) {
+// JSON reviver that preserves large numbers in saga inputs and outputs.
+function preserveLargeNumbers(key, value, context) {
   return Math.abs(value) > Number.MAX_SAFE_INTEGER && context?.source && typeof value === "number"
     ? JSON.rawJSON(context.source)
     : value;
 }
 
-// `member`: a node's id, "leader", or "" for the node that serves the page. An error has a `code` if a node has answered.
-export async function ask(path, query = {}, { member = "leader", body, timeoutMs = 8000 } = {}) {
-  const response = await fetch(`v1/${path}${queryOf(query)}`, {
+// Calls the API. `member` is a node ID, "leader", or "" for the serving node. Errors sent by a node have a `code`.
+export async function callApi(path, query = {}, { member = "leader", body, timeoutMs = 8000 } = {}) {
+  const response = await fetch(`v1/${path}${queryString(query)}`, {
     method: body ? "POST" : "GET",
     headers: { "Vow-Member": member, "Content-Type": "application/json" },
     body,
@@ -38,41 +38,42 @@ export async function ask(path, query = {}, { member = "leader", body, timeoutMs
     signal: AbortSignal.timeout(timeoutMs),
   });
   const text = await response.text();
-  const answer = JSON.parse(text, /[:,[]\s*-?\d{16}/.test(text) ? exactly : undefined);
-  if (!response.ok) throw Object.assign(new Error(answer.why), { code: answer.code });
-  if (+member && answer.node && answer.node !== member) throw new Error(`another node has the address of ${member}`);
-  return answer;
+  const reply = JSON.parse(text, /[:,[]\s*-?\d{16}/.test(text) ? preserveLargeNumbers : undefined);
+  if (!response.ok) throw Object.assign(new Error(reply.message), { code: reply.code });
+  if (+member && reply.node && reply.node !== member)
+    throw new Error(`a different node responded at the address of ${member}`);
+  return reply;
 }
 
-// For what only the leader knows. An empty list from another node would look like good news.
-export async function askLeader(path, query) {
-  const answer = await ask(path, query);
-  if (!answer.leading) throw new Error("no node leads at the moment");
-  return answer;
+// Fetches data that only the leader has. A follower's empty list would falsely look healthy.
+export async function callLeader(path, query) {
+  const reply = await callApi(path, query);
+  if (!reply.is_leader) throw new Error("the cluster has no leader");
+  return reply;
 }
 
-async function look(member, after) {
-  const how = { member, timeoutMs: patienceMs + (after ? waitMs : 0) };
-  const status = await ask("status", { after, wait_ms: waitMs }, how);
+async function refreshStatus(member, after) {
+  const options = { member, timeoutMs: requestTimeoutMs + (after ? waitMs : 0) };
+  const status = await callApi("status", { after, wait_ms: waitMs }, options);
   clockAheadMs = status.clock_ms - performance.now();
-  if (status.version !== after) cell.cluster = await ask("cluster", {}, how);
-  cell.status = status;
+  if (status.version !== after) store.cluster = await callApi("cluster", {}, options);
+  store.status = status;
 }
 
-// Opens the same view at the first member that answers. Returns if none does.
-async function move() {
-  const lives = async (member) => {
-    await fetch(`http://${member.http}/livez`, { mode: "no-cors", signal: AbortSignal.timeout(patienceMs) });
+// Opens the current view on the first member that responds. Returns if none does.
+async function failOver() {
+  const probe = async (member) => {
+    await fetch(`http://${member.http}/livez`, { mode: "no-cors", signal: AbortSignal.timeout(requestTimeoutMs) });
     return member;
   };
-  const others = cell.cluster?.members.filter(({ http }) => http && http !== location.host) ?? [];
-  const there = await Promise.any(others.map(lives)).catch(() => undefined);
-  if (!there) return;
-  location.replace(`http://${there.http}/${queryOf({ from: location.host, to: there.node })}${location.hash}`);
+  const others = store.cluster?.members.filter(({ http }) => http && http !== location.host) ?? [];
+  const target = await Promise.any(others.map(probe)).catch(() => undefined);
+  if (!target) return;
+  location.replace(`http://${target.http}/${queryString({ from: location.host, to: target.node })}${location.hash}`);
   await pause(10e3);
 }
 
-// It ends early when the page is shown or hidden.
+// Resolves after `ms`, or earlier when the page's visibility changes.
 function pause(ms) {
   return new Promise((done) => {
     setTimeout(done, ms);
@@ -80,34 +81,34 @@ function pause(ms) {
   });
 }
 
-// Asks the node that serves the page instead. Returns what the reader should know.
-async function withoutLeader(why) {
+// Queries the serving node instead of the leader. Returns the warning to display, if any.
+async function refreshWithoutLeader(leaderError) {
   try {
-    await look("");
-    return cell.status.leading ? "" : `The leader cannot be asked: ${why.message}`;
+    await refreshStatus("");
+    return store.status.is_leader ? "" : `Cannot reach the leader: ${leaderError.message}`;
   } catch (error) {
-    if (error.code) return `${location.host} cannot answer: ${error.message}`;
-    // An open dialog may say what became of an action.
-    if (document.querySelector("dialog")) return `${location.host} does not answer.`;
-    await move();
-    return `${location.host} does not answer, and this browser reaches no other member. It keeps trying.`;
+    if (error.code) return `${location.host} returned an error: ${error.message}`;
+    // Do not navigate away: an open dialog may show the result of an action.
+    if (document.querySelector("dialog")) return `${location.host} is not responding.`;
+    await failOver();
+    return `${location.host} is not responding, and no other member is reachable. Retrying.`;
   }
 }
 
-// Never returns. `told(hasChanged)` is called after each answer.
-export async function follow(told) {
+// Polls the status forever and calls `onUpdate(hasChanged)` after each response.
+export async function watchStatus(onUpdate) {
   for (let failures = 0; ;) {
-    const before = cell.status?.version;
+    const before = store.status?.version;
     try {
-      // A browser has few connections to one host, so a hidden tab holds none of them.
-      await look("leader", failures === 0 && !document.hidden ? before : undefined);
-      cell.problem = "";
+      // Browsers limit connections per host, so a hidden tab does not long-poll.
+      await refreshStatus("leader", failures === 0 && !document.hidden ? before : undefined);
+      store.error = "";
       failures = 0;
-    } catch (why) {
-      cell.problem = await withoutLeader(why);
+    } catch (error) {
+      store.error = await refreshWithoutLeader(error);
       failures += 1;
     }
-    told(cell.status?.version !== before);
+    onUpdate(store.status?.version !== before);
     await pause(document.hidden ? 15e3 : Math.min(failures * 100, 2000));
   }
 }

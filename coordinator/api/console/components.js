@@ -1,27 +1,27 @@
-// What several pages are made of.
-import { queryOf } from "cluster.js";
-import { h } from "dom.js";
+// Components shared by the pages.
+import { queryString } from "./cluster.js";
+import { h } from "./dom.js";
 
-// The address of a view.
-export const view = (path, query = {}) => `#/${path}${queryOf(query)}`;
+// Returns the URL of a view.
+export const view = (path, query = {}) => `#/${path}${queryString(query)}`;
 
-// Whatever participants and operators have written. Its direction does not spread to the text around it.
-export const said = (text) => text && h("bdi", text);
+// Wraps text from participants or operators so that its direction cannot affect the surrounding text.
+export const untrusted = (text) => text && h("bdi", text);
 
 export const section = (title, ...children) => h("section", h("h2", title), children);
 export const tag = (text, level = "") => h(`span.tag.${level}`, text);
-export const quote = (text) => text && h("p.quote", said(text));
+export const quote = (text) => text && h("p.quote", untrusted(text));
 
-// Ids differ at their ends.
+// Abbreviates the ID to its suffix, which is the part that varies.
 export function linkTo(kind, id) {
   return h("a.id", { href: view(`${kind}/${id}`), title: id }, `…${id.slice(-12)}`);
 }
 
-// `columns` maps each heading to the function that makes its cell. A heading that begins with # is one of numbers.
-// On a narrow screen each row becomes a card.
-export function table(rows, columns, ifEmpty) {
+// `columns` maps each heading to a function that renders the cell. A heading that starts with # marks a numeric
+// column. On narrow screens each row becomes a card.
+export function table(rows, columns, emptyText) {
   if (!rows) return h("p.empty", "Loading…");
-  if (rows.length === 0) return h("p.empty", ifEmpty);
+  if (rows.length === 0) return h("p.empty", emptyText);
   const all = Object.entries(columns).map(([heading, cell]) => ({
     label: heading.replace("#", ""),
     kind: heading.startsWith("#") ? "number" : "",
@@ -33,20 +33,20 @@ export function table(rows, columns, ifEmpty) {
   return h("table", h("thead", h("tr", headings)), h("tbody", body));
 }
 
-export function facts(all) {
+export function definitionList(all) {
   const known = Object.entries(all).filter(([, value]) => value);
   const items = known.map(([name, value]) => h("div", h("dt", name), h("dd", value)));
   return h("dl", items);
 }
 
-// `choices`: [text, address, whether it is the current one].
+// `choices` is a list of [text, href, isCurrent].
 export function tabs(label, choices) {
   const links = choices.map(([text, href, current]) => h("a", { href, "aria-current": current && "true" }, text));
   return h("nav.tabs", { "aria-label": label }, links);
 }
 
-// A form whose fields are those of the view's address. `fields`: by name, [label] or [label, { value: text }].
-// `target` makes the address from what was entered.
+// Renders a form bound to the view's query. `fields` maps names to [label] or [label, { value: text }].
+// `target` builds the URL from the entered values.
 export function filters(query, fields, target) {
   const onsubmit = (event) => {
     event.preventDefault();
@@ -60,5 +60,5 @@ export function filters(query, fields, target) {
       : h("input", { name, value: query[name], autocapitalize: "off", spellcheck: "false" });
     return h("label", label, control);
   };
-  return h("form.filters", { onsubmit, role: "search" }, Object.entries(fields).map(field), h("button", "Find"));
+  return h("form.filters", { onsubmit, role: "search" }, Object.entries(fields).map(field), h("button", "Search"));
 }

@@ -1,22 +1,22 @@
-// Makes elements, and brings what is on the screen up to date. Texts only ever become text nodes, never markup.
+// Creates and updates DOM elements. Strings always become text nodes, never markup.
 
 const svgTags = new Set(["svg", "path", "rect", "line", "circle", "title"]);
 const events = ["onclick", "oninput", "onchange", "onsubmit", "onpointermove", "onpointerleave"];
 
-// Characters that are invisible, or turn the text behind them around, are shown by their numbers.
+// Replaces invisible and bidirectional control characters with their code points.
 function visible(text) {
-  const number = (one) => `‹U+${one.codePointAt(0).toString(16).toUpperCase().padStart(4, "0")}›`;
+  const number = (char) => `‹U+${char.codePointAt(0).toString(16).toUpperCase().padStart(4, "0")}›`;
   return String(text).replace(/(?![\n\t])[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\ufeff]/gu, number);
 }
 
-function nodesOf(children) {
+function toNodes(children) {
   return children
     .flat(Infinity)
-    .filter((each) => each || each === 0)
-    .map((each) => (each instanceof Node ? each : new Text(visible(each))));
+    .filter((item) => item || item === 0)
+    .map((item) => (item instanceof Node ? item : new Text(visible(item))));
 }
 
-// h("a.quiet", { href }, "text", ...). The attributes may be left out. Children that are false or empty are skipped.
+// Creates an element: h("a.quiet", { href }, "text", ...). Attributes are optional; false or empty children are skipped.
 export function h(selector, ...children) {
   const [tag, ...classes] = selector.split(".");
   const element = svgTags.has(tag)
@@ -28,20 +28,20 @@ export function h(selector, ...children) {
     if (events.includes(name)) element[name] = value;
     else if (value !== false && value !== undefined) element.setAttribute(name, value);
   }
-  element.append(...nodesOf(children));
+  element.append(...toNodes(children));
   return element;
 }
 
-// Changes only what differs, so that focus, selection and what was typed stay as they are.
+// Patches only the differences, which preserves focus, selection and typed input.
 export function update(parent, ...children) {
-  const wanted = nodesOf(children);
+  const wanted = toNodes(children);
   const present = [...parent.childNodes];
-  present.slice(wanted.length).forEach((each) => each.remove());
+  present.slice(wanted.length).forEach((item) => item.remove());
   wanted.forEach((node, i) => (present[i] ? change(present[i], node) : parent.append(node)));
 }
 
 function change(node, to) {
-  // A control never turns into another one under somebody's finger.
+  // Replace rather than patch, so that a control never changes its meaning during a click.
   if (node.nodeName !== to.nodeName || node.dataset?.key !== to.dataset?.key) return node.replaceWith(to);
   if (node instanceof Text) {
     if (node.data !== to.data) node.data = to.data;
@@ -54,7 +54,7 @@ function change(node, to) {
   update(node, ...to.childNodes);
 }
 
-// Asks main.js to draw the page again.
+// Requests a redraw from main.js.
 export function redraw() {
   dispatchEvent(new Event("redraw"));
 }

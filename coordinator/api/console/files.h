@@ -1,4 +1,4 @@
-// The files of the console, which the build puts into the program.
+// Console files embedded by the build.
 #pragma once
 
 #include <map>
@@ -6,7 +6,7 @@
 
 namespace vow::console {
 
-// By name: "index.html".
+// Returns the file contents by name, such as "index.html".
 [[nodiscard]] const std::map<std::string_view, std::string_view>& files();
 
 }  // namespace vow::console

@@ -1,22 +1,22 @@
-// A search in the history. Every member has the commits that it has applied, but only the one that led knows of a
-// rollback or an attempt. So all are asked, and their answers are merged.
-import { ask, cell, now } from "cluster.js";
-import { redraw } from "dom.js";
-import { time } from "format.js";
+// History search. Every member has the commits that it applied, but only the leader at the time has rollbacks and
+// attempts, so the search queries all members and merges the results.
+import { callApi, store, now } from "./cluster.js";
+import { redraw } from "./dom.js";
+import { time } from "./format.js";
 
-// The time of a saga's end is that of the log, which may be ten seconds behind.
+// A saga's end time comes from the log clock, which may lag by ten seconds.
 const overlapMs = 15e3;
 
-export const idOf = (one) => one.xid ?? one.saga;
-export const endOf = (one) => one.ended_ms || (one.attempts?.at(-1)?.at_ms ?? 0);
+export const idOf = (entry) => entry.xid ?? entry.saga;
+export const endOf = (entry) => entry.end_time_ms || (entry.attempts?.at(-1)?.at_ms ?? 0);
 
-// What `first` does not say is taken from `second`.
+// Fills the empty fields of `first` from `second`.
 export function merged(first, second) {
   if (!first || !second) return first ?? second;
   const both = { ...first };
   for (const [name, value] of Object.entries(second)) if (!both[name] || both[name].length === 0) both[name] = value;
-  for (const name of ["attempts", "forced"].filter((each) => each in both)) {
-    const once = new Map([...first[name], ...second[name]].map((each) => [JSON.stringify(each), each]));
+  for (const name of ["attempts", "forced"].filter((item) => item in both)) {
+    const once = new Map([...first[name], ...second[name]].map((item) => [JSON.stringify(item), item]));
     both[name] = [...once.values()].sort((a, b) => a.at_ms - b.at_ms);
   }
   return both;
@@ -25,18 +25,18 @@ export function merged(first, second) {
 export class Search {
   #query;
   #found = new Map();
-  #members = new Map(); // by node: { sinceMs, request, problem, backToMs, gaps }
+  #members = new Map(); // by node: { sinceMs, request, error, scannedToMs, gaps }
 
   constructor(query) {
     this.#query = query;
   }
 
-  // Returns when one member has answered. After the first time, it asks only for what is new.
+  // Resolves when the first member responds. Later calls fetch only new entries.
   async refresh() {
-    const requests = cell.cluster.members.map((member) => {
-      const known = this.#members.get(member.node) ?? { sinceMs: this.#query.since_ms ?? 0, backToMs: 0, gaps: [] };
+    const requests = store.cluster.members.map((member) => {
+      const known = this.#members.get(member.node) ?? { sinceMs: this.#query.since_ms ?? 0, scannedToMs: 0, gaps: [] };
       this.#members.set(member.node, known);
-      return (known.request ??= this.#ask(member, known).finally(() => {
+      return (known.request ??= this.#queryMember(member, known).finally(() => {
         known.request = undefined;
         redraw();
       }));
@@ -44,26 +44,26 @@ export class Search {
     await Promise.any(requests).catch((all) => Promise.reject(all.errors.at(-1) ?? all));
   }
 
-  async #ask({ node, http, active }, known) {
-    const asked = Math.round(now());
+  async #queryMember({ node, http, active }, known) {
+    const requestTime = Math.round(now());
     try {
-      if (active === false) throw new Error(`${http} does not answer`);
+      if (active === false) throw new Error(`${http} is not responding`);
       const query = { ...this.#query, since_ms: known.sinceMs };
-      let answer;
-      // A node answers after two seconds with what it has. For one id, the search goes on.
+      let reply;
+      // A node returns partial results after two seconds. A lookup by ID continues the scan.
       do {
-        if (answer) query.until_ms = Math.min(answer.looked_back_to_ms, (query.until_ms ?? Infinity) - 1);
-        answer = await ask("history", query, { member: node });
-      } while (query.id && answer.looked_back_to_ms && answer.transactions.length + answer.sagas.length === 0);
-      for (const each of [...answer.transactions, ...answer.sagas])
-        this.#found.set(idOf(each), merged(each, this.#found.get(idOf(each))));
-      for (const each of this.#sorted().slice(this.#query.limit)) this.#found.delete(idOf(each));
-      known.gaps = known.hasAnswered ? known.gaps : answer.gaps.filter((each) => each.lost);
-      known.backToMs = Math.max(known.backToMs, answer.looked_back_to_ms);
-      known.sinceMs = Math.max(known.sinceMs, asked - overlapMs);
-      Object.assign(known, { hasAnswered: true, problem: "" });
+        if (reply) query.until_ms = Math.min(reply.scanned_to_ms, (query.until_ms ?? Infinity) - 1);
+        reply = await callApi("history", query, { member: node });
+      } while (query.id && reply.scanned_to_ms && reply.transactions.length + reply.sagas.length === 0);
+      for (const item of [...reply.transactions, ...reply.sagas])
+        this.#found.set(idOf(item), merged(item, this.#found.get(idOf(item))));
+      for (const item of this.#sorted().slice(this.#query.limit)) this.#found.delete(idOf(item));
+      known.gaps = known.hasResponded ? known.gaps : reply.gaps.filter((gap) => gap.lost);
+      known.scannedToMs = Math.max(known.scannedToMs, reply.scanned_to_ms);
+      known.sinceMs = Math.max(known.sinceMs, requestTime - overlapMs);
+      Object.assign(known, { hasResponded: true, error: "" });
     } catch (error) {
-      known.problem = `${http} could not be asked. Rollbacks and attempts from when it led are missing.`;
+      known.error = `${http} did not respond. Rollbacks and attempts from its terms as leader are missing.`;
       throw error;
     }
   }
@@ -72,27 +72,27 @@ export class Search {
     return [...this.#found.values()].sort((a, b) => endOf(b) - endOf(a) || idOf(b).localeCompare(idOf(a)));
   }
 
-  // The latest first. Undefined as long as nothing is found and a member may still find something.
+  // Results, newest first. Undefined while there are none and a member has yet to respond.
   get results() {
     const all = [...this.#members.values()];
-    const isComplete = all.length > 0 && all.every((each) => each.hasAnswered || each.problem);
+    const isComplete = all.length > 0 && all.every((item) => item.hasResponded || item.error);
     return this.#found.size > 0 || isComplete ? this.#sorted() : undefined;
   }
 
-  // Where the next page begins; 0: everything was looked at.
+  // End time at which the next page starts; 0 if the scan is complete.
   get olderMs() {
     const last = this.#sorted()[this.#query.limit - 1];
-    return Math.max(last ? endOf(last) : 0, ...[...this.#members.values()].map((each) => each.backToMs));
+    return Math.max(last ? endOf(last) : 0, ...[...this.#members.values()].map((member) => member.scannedToMs));
   }
 
-  // Sentences on what may be missing.
-  get remarks() {
-    const gap = (each) => `A node could keep nothing from ${time(each.from_ms)} to ${time(each.to_ms)}.`;
-    return [...this.#members.values()].flatMap((each) => [each.problem, ...each.gaps.map(gap)]).filter(Boolean);
+  // Warnings about possibly missing entries.
+  get warnings() {
+    const gap = (item) => `A node could not record history from ${time(item.from_ms)} to ${time(item.to_ms)}.`;
+    return [...this.#members.values()].flatMap((item) => [item.error, ...item.gaps.map(gap)]).filter(Boolean);
   }
 }
 
-// One transaction or saga: what the leader has in memory, with what the history adds.
+// Lookup of a single transaction or saga: the leader's in-memory state merged with the history.
 export class Lookup {
   #path;
   #live;
@@ -104,18 +104,18 @@ export class Lookup {
   }
 
   async load() {
-    this.#live = await ask(this.#path).catch((error) =>
+    this.#live = await callApi(this.#path).catch((error) =>
       error.code === "not_found" ? undefined : Promise.reject(error),
     );
     if (this.#live) this.#live.read_ms = now();
     this.#hasLoaded = true;
-    const searched = this.search.refresh().catch(() => {}); // its remarks say so
+    const searched = this.search.refresh().catch(() => {}); // failures are reported through `warnings`
     if (!this.#live) await searched;
   }
 
   get found() {
-    const kept = this.search.results?.[0];
-    return this.#live?.state === "forgotten" ? merged(kept, this.#live) : merged(this.#live, kept);
+    const stored = this.search.results?.[0];
+    return this.#live?.state === "forgotten" ? merged(stored, this.#live) : merged(this.#live, stored);
   }
 
   get isUnknown() {

@@ -1,17 +1,17 @@
-// Lists of transactions and of sagas: those that are under way, the oldest first, and those that have ended.
-import { askLeader, cell, now } from "cluster.js";
-import { h } from "dom.js";
-import { capital, cause, duration, number, state, time, waitOf } from "format.js";
-import { endOf, idOf, Search } from "history.js";
-import { filters, linkTo, said, table, tabs, tag, view } from "components.js";
+// Transaction and saga lists: active ones (oldest first) and the history.
+import { callLeader, store, now } from "./cluster.js";
+import { h } from "./dom.js";
+import { capitalize, cause, duration, number, state, time, blockedOn } from "./format.js";
+import { endOf, idOf, Search } from "./history.js";
+import { filters, linkTo, untrusted, table, tabs, tag, view } from "./components.js";
 
 const limit = 50;
 const idPattern = /^[0-9a-v]{40}(\.\d+)?$/;
 const ages = { "": "any time", "5m": "5 minutes", "60m": "an hour", "1440m": "a day", "10080m": "a week" };
 
-const choices = (...names) => ({ "": "any", ...Object.fromEntries(names.map((each) => [each, state(each)])) });
-const resourcesOf = (one) => said([...new Set(one.branches.map((each) => each.resource))].join(", "));
-const hasError = (parts) => parts.some((each) => each.last_error);
+const choices = (...names) => ({ "": "any", ...Object.fromEntries(names.map((item) => [item, state(item)])) });
+const resourcesOf = (row) => untrusted([...new Set(row.branches.map((branch) => branch.resource))].join(", "));
+const hasError = (parts) => parts.some((item) => item.last_error);
 
 const transactions = {
   kind: "transaction",
@@ -20,15 +20,15 @@ const transactions = {
     resource: ["Resource"],
   },
   openColumns: {
-    State: (one) => tag(state(one.state), hasError(one.branches) ? "critical" : ""),
+    State: (row) => tag(state(row.state), hasError(row.branches) ? "critical" : ""),
     Resources: resourcesOf,
   },
   endedStates: choices("committed", "rolled_back", "forced"),
   endedColumns: {
-    Outcome: (one) => (one.forced.length > 0 ? tag("forced", "warning") : tag(state(one.state))),
-    "#Took": (one) => duration(one.ended_ms - one.begun_ms),
+    Outcome: (row) => (row.forced.length > 0 ? tag("forced", "warning") : tag(state(row.state))),
+    "#Duration": (row) => duration(row.end_time_ms - row.start_time_ms),
     Resources: resourcesOf,
-    Reason: (one) => said(cause(one)),
+    Reason: (row) => untrusted(cause(row)),
   },
 };
 
@@ -36,58 +36,59 @@ const sagas = {
   kind: "saga",
   openFields: { state: ["State", choices("running", "compensating")], name: ["Name"] },
   openColumns: {
-    Name: (one) => said(one.name),
-    State: (one) => tag(one.paused ? "paused" : one.state, hasError(one.steps) ? "warning" : ""),
-    "#Steps done": (one) => `${one.steps.filter((each) => each.state === "done").length} of ${one.steps.length}`,
+    Name: (row) => untrusted(row.name),
+    State: (row) => tag(row.paused ? "paused" : row.state, hasError(row.steps) ? "warning" : ""),
+    "#Steps completed": (row) =>
+      `${row.steps.filter((step) => step.state === "completed").length} of ${row.steps.length}`,
   },
-  endedStates: choices("done", "compensated", "forced"),
+  endedStates: choices("completed", "compensated", "forced"),
   endedColumns: {
-    Outcome: (one) => one.state && tag(one.state, one.state === "forced" ? "warning" : ""),
-    Reason: (one) => said(one.reason || one.attempts.at(-1)?.text),
+    Outcome: (row) => row.state && tag(row.state, row.state === "forced" ? "warning" : ""),
+    Reason: (row) => untrusted(row.reason || row.attempts.at(-1)?.error),
   },
 };
 
-function underWay(of, path, query) {
-  const wanted = Object.fromEntries(Object.keys(of.openFields).map((name) => [name, query[name]]));
-  const isNarrowed = query.after || Object.values(wanted).some(Boolean);
+function activeList(spec, path, query) {
+  const wanted = Object.fromEntries(Object.keys(spec.openFields).map((name) => [name, query[name]]));
+  const isFiltered = query.after || Object.values(wanted).some(Boolean);
   let rows;
   return {
-    fields: of.openFields,
+    fields: spec.openFields,
     columns: {
-      ...of.openColumns,
-      "#Age": (one) => duration(now() - one.begun_ms),
-      "Waits for": (one) => said(waitOf(one)),
+      ...spec.openColumns,
+      "#Age": (row) => duration(now() - row.start_time_ms),
+      "Blocked on": (row) => untrusted(blockedOn(row)),
     },
-    ifEmpty: `No ${isNarrowed ? "such " : ""}${of.kind} is under way. Look among those that have ended.`,
+    emptyText: `No ${isFiltered ? "matching " : ""}active ${spec.kind}s. See History for finished ones.`,
     async load() {
-      rows = (await askLeader(path, { ...wanted, unfinished: true, after: query.after, limit }))[path];
+      rows = (await callLeader(path, { ...wanted, unfinished: true, after: query.after, limit }))[path];
     },
     result: () => ({
       rows,
-      remarks: of === transactions && cell.status.transactions > 200e3 ? ["Of so many, this list may miss some."] : [],
-      next: rows?.length === limit && ["Younger", { after: idOf(rows.at(-1)) }],
+      warnings: spec === transactions && store.status.transactions > 200e3 ? ["This list may be incomplete."] : [],
+      next: rows?.length === limit && ["Newer", { after: idOf(rows.at(-1)) }],
     }),
   };
 }
 
-function ended(of, query) {
+function historyList(spec, query) {
   const { name, resource, text, within, until_ms } = query;
   const count = +query.count || limit;
   let search;
   return {
     fields: {
-      state: ["Outcome", of.endedStates],
+      state: ["Outcome", spec.endedStates],
       within: ["Within", ages],
       name: ["Name"],
       resource: ["Resource"],
       text: ["Contains text"],
     },
-    columns: { Ended: (one) => h("time", time(endOf(one))), Name: (one) => said(one.name), ...of.endedColumns },
-    ifEmpty: "Nothing was found.",
+    columns: { Ended: (row) => h("time", time(endOf(row))), Name: (row) => untrusted(row.name), ...spec.endedColumns },
+    emptyText: "No results.",
     load() {
       const since_ms = Math.round(now() - parseInt(within) * 60e3) || 0;
       search ??= new Search({
-        kind: of.kind,
+        kind: spec.kind,
         state: query.state,
         name,
         resource,
@@ -99,39 +100,39 @@ function ended(of, query) {
       return search.refresh();
     },
     result() {
-      // What ended in the last millisecond of a page is on the next one too. If that fills a page, the page grows.
+      // Entries from a page's last millisecond also appear on the next page. If they fill it, enlarge the page.
       const older = search?.olderMs && Math.min(search.olderMs, (until_ms ?? Infinity) - 1);
       const grows = search?.olderMs === +until_ms && search.results?.length === count && count * 4 <= 10000;
       const next = grows
         ? ["More", { count: count * 4 }]
         : older > 0 && [`Before ${time(older)}`, { until_ms: older, count: 0 }];
-      return { rows: search?.results, remarks: search?.remarks ?? [], next };
+      return { rows: search?.results, warnings: search?.warnings ?? [], next };
     },
   };
 }
 
-function listPage(of, query) {
-  const path = `${of.kind}s`;
-  const list = query.ended ? ended(of, query) : underWay(of, path, query);
+function listPage(spec, query) {
+  const path = `${spec.kind}s`;
+  const list = query.ended ? historyList(spec, query) : activeList(spec, path, query);
   const target = ({ id, ...entered }) =>
     idPattern.test(id) ? view(`${path}/${id}`) : view(path, { ended: query.ended, id, ...entered });
-  let shown;
+  let displayed;
   return {
     load: list.load,
     draw() {
-      // Rows must not move away while somebody aims at one.
-      const isHeld = shown?.rows && document.querySelector("tbody td:first-child:hover, tbody a:focus-visible");
-      if (!isHeld) shown = list.result();
-      const { rows, remarks, next } = shown;
-      const which = tabs(`Which ${path}`, [
-        [`Under way · ${cell.status.leading ? number(cell.status[path]) : "?"}`, view(path), !query.ended],
-        ["Ended", view(path, { ended: 1 }), !!query.ended],
+      // Freeze the rows while the user is about to click a link.
+      const isHeld = displayed?.rows && document.querySelector("tbody td:first-child:hover, tbody a:focus-visible");
+      if (!isHeld) displayed = list.result();
+      const { rows, warnings, next } = displayed;
+      const tabBar = tabs(`Filter ${path}`, [
+        [`Active · ${store.status.is_leader ? number(store.status[path]) : "?"}`, view(path), !query.ended],
+        ["History", view(path, { ended: 1 }), !!query.ended],
       ]);
       return [
-        h("div.bar", h("h1", capital(path)), which),
-        filters(query, { ...list.fields, id: ["Id"] }, target),
-        h("p.remark", query.id && "The id was ignored: an id has 40 digits and small letters. ", remarks.join(" ")),
-        table(rows, { Id: (one) => linkTo(path, idOf(one)), ...list.columns }, list.ifEmpty),
+        h("div.bar", h("h1", capitalize(path)), tabBar),
+        filters(query, { ...list.fields, id: ["ID"] }, target),
+        h("p.remark", query.id && "Ignored invalid ID: expected 40 digits and lowercase letters. ", warnings.join(" ")),
+        table(rows, { ID: (row) => linkTo(path, idOf(row)), ...list.columns }, list.emptyText),
         h("p.links", next && h("a", { href: view(path, { ...query, ...next[1] }) }, `${next[0]} →`)),
       ];
     },

@@ -1,40 +1,42 @@
-// Named locks with those who hold them and those who wait, hot rows in databases, and deadlocks that were ended.
-import { button } from "actions.js";
-import { ask, cell, now } from "cluster.js";
-import { h } from "dom.js";
-import { duration, number, time } from "format.js";
-import { filters, linkTo, said, section, table, tag, view } from "components.js";
+// Locks page: hot rows, named locks with their holders and waiters, and resolved deadlocks.
+import { button } from "./actions.js";
+import { callApi, store, now } from "./cluster.js";
+import { h } from "./dom.js";
+import { duration, number, time } from "./format.js";
+import { filters, linkTo, untrusted, section, table, tag, view } from "./components.js";
 
 const limit = 50;
-const queueMax = 5;
+const maxQueueRows = 5;
 
-function request({ process, owner, note, shared, asked_ms, xid, revoked }) {
-  const about = [`asked ${duration(now() - asked_ms)} ago`, shared && "shared", said(note)].filter(Boolean);
-  const who = said([process, owner].filter(Boolean).join(", "));
-  const details = about.map((each, i) => [i > 0 && " · ", each]);
+function request({ process, owner, note, shared, request_time_ms, xid, revoked }) {
+  const parts = [`requested ${duration(now() - request_time_ms)} ago`, shared && "shared", untrusted(note)].filter(
+    Boolean,
+  );
+  const requester = untrusted([process, owner].filter(Boolean).join(", "));
+  const details = parts.map((item, i) => [i > 0 && " · ", item]);
   return h(
     "li",
-    who,
+    requester,
     xid && [" for ", linkTo("transactions", xid)],
-    revoked && [" ", tag("revoked", "warning"), " ", said(revoked)],
+    revoked && [" ", tag("revoked", "warning"), " ", untrusted(revoked)],
     h("small", details),
   );
 }
 
-function requests(some, leftOut = 0) {
-  const more = Math.max(some.length - queueMax, 0) + leftOut;
+function requests(queue, omitted = 0) {
+  const more = Math.max(queue.length - maxQueueRows, 0) + omitted;
   return (
-    some.length + more > 0 &&
-    h("ol", some.slice(0, queueMax).map(request), more > 0 && h("li", `and ${number(more)} more`))
+    queue.length + more > 0 &&
+    h("ol", queue.slice(0, maxQueueRows).map(request), more > 0 && h("li", `and ${number(more)} more`))
   );
 }
 
-// A transaction keeps its locks until it has ended.
-function release({ name, queue: [holder] }) {
+// Returns the revoke button. A lock owned by a transaction cannot be revoked.
+function revokeButton({ name, queue: [holder] }) {
   if (holder.xid || holder.revoked) return false;
   return button({
-    title: "Release",
-    explains: `Takes ${name} from its holders. The next one gets it when they have stopped, or after the time of their lease.`,
+    title: "Revoke",
+    description: `Revokes ${name}. The next waiter acquires it when the holders stop or their lease TTL has passed.`,
     command: ["lock", "revoke", name],
     flags: ["--token", String(holder.token)],
     path: "locks/revoke",
@@ -43,56 +45,56 @@ function release({ name, queue: [holder] }) {
   });
 }
 
-const holds = (one) => one.token > 0;
-const waits = (one) => one.token === 0;
-const ofLocks = {
-  Lock: (each) => said(each.name),
-  "Held by": (each) => requests(each.queue.filter(holds)),
-  Waiting: (each) =>
-    each.left_out > 0 && each.queue.every(holds)
-      ? `${number(each.left_out)} more hold it or wait`
-      : requests(each.queue.filter(waits), each.left_out),
-  Action: release,
+const isHolder = (entry) => entry.token > 0;
+const isWaiter = (entry) => entry.token === 0;
+const lockColumns = {
+  Lock: (row) => untrusted(row.name),
+  "Held by": (row) => requests(row.queue.filter(isHolder)),
+  Waiting: (row) =>
+    row.omitted > 0 && row.queue.every(isHolder)
+      ? `${number(row.omitted)} more holders or waiters`
+      : requests(row.queue.filter(isWaiter), row.omitted),
+  Action: revokeButton,
 };
-const ofRows = {
-  Resource: (each) => said(each.resource),
-  "They wait for": (each) => said(each.row) || "a lock in a statement of their own, or a connection",
-  "#Transactions at a time": (each) => number(each.waiting),
+const hotRowColumns = {
+  Resource: (row) => untrusted(row.resource),
+  "Waiting for": (row) => untrusted(row.row) || "a lock in an application statement, or a connection",
+  "#Concurrent waiters": (row) => number(row.waiting),
 };
-const ofDeadlocks = {
-  When: (each) => time(each.at_ms),
-  Among: (each) => (each.of_locks ? "named locks" : "databases"),
-  "Who gave way": (each) => (each.of_locks ? said(each.victim) : linkTo("transactions", each.victim)),
-  "It held": (each) => said(each.held),
-  "It wanted": (each) => said(each.wanted),
+const deadlockColumns = {
+  Time: (row) => time(row.at_ms),
+  Scope: (row) => (row.named_locks ? "named locks" : "databases"),
+  Victim: (row) => (row.named_locks ? untrusted(row.victim) : linkTo("transactions", row.victim)),
+  Held: (row) => untrusted(row.held),
+  Requested: (row) => untrusted(row.wanted),
 };
 
 export function locksPage(query) {
   let locks;
   return {
     async load() {
-      ({ locks } = await ask("locks", { prefix: query.prefix, limit }));
+      ({ locks } = await callApi("locks", { prefix: query.prefix, limit }));
     },
     draw() {
-      const { leading, hot_rows, deadlocks } = cell.status;
-      const none = (text) => (leading ? text : "Only a leader knows this.");
+      const { is_leader, hot_rows, deadlocks } = store.status;
+      const none = (text) => (is_leader ? text : "Only available from the leader.");
       return [
         h("h1", "Locks"),
         section(
           "Hot rows",
           table(
             hot_rows,
-            ofRows,
-            none("None is seen. Waits are seen once a transaction spans several databases or services."),
+            hotRowColumns,
+            none("No hot rows. Only transactions that span several databases or services are tracked."),
           ),
         ),
         section(
           "Named locks",
-          filters(query, { prefix: ["Name begins with"] }, (entered) => view("locks", entered)),
-          table(locks, ofLocks, query.prefix ? "No such lock is held." : "No lock is held."),
-          h("p.remark", locks?.length === limit && `These are the first ${limit}. Find others by name.`),
+          filters(query, { prefix: ["Name prefix"] }, (entered) => view("locks", entered)),
+          table(locks, lockColumns, query.prefix ? "No matching locks." : "No locks are held."),
+          h("p.remark", locks?.length === limit && `Showing the first ${limit}. Filter by name to see others.`),
         ),
-        section("Deadlocks that were ended", table(deadlocks, ofDeadlocks, none("This leader has seen none."))),
+        section("Resolved deadlocks", table(deadlocks, deadlockColumns, none("None under this leader."))),
       ];
     },
   };

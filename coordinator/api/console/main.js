@@ -1,69 +1,69 @@
-// Chooses the page by the address, and draws it again whenever something has changed.
+// Routes the URL to a page and redraws the page when its data changes.
 //
-// A page is a function of its address that returns { load, draw }: load() asks the cell, draw() makes elements.
-import { cell, follow } from "cluster.js";
-import { h, update } from "dom.js";
-import { capital } from "format.js";
-import { sagasPage, transactionsPage } from "lists.js";
-import { locksPage } from "locks.js";
-import { nowPage, severity } from "overview.js";
-import { participantsPage } from "participants.js";
-import { tag, view } from "components.js";
-import { sagaPage } from "saga.js";
-import { transactionPage } from "transaction.js";
+// A page is a function of the URL that returns { load, draw }: load() fetches data and draw() returns elements.
+import { store, watchStatus } from "./cluster.js";
+import { h, update } from "./dom.js";
+import { capitalize } from "./format.js";
+import { sagasPage, transactionsPage } from "./lists.js";
+import { locksPage } from "./locks.js";
+import { overviewPage, severity } from "./overview.js";
+import { participantsPage } from "./participants.js";
+import { tag, view } from "./components.js";
+import { sagaPage } from "./saga.js";
+import { transactionPage } from "./transaction.js";
 
 const sections = [
-  { path: "", title: "Now", all: nowPage },
-  { path: "transactions", title: "Transactions", all: transactionsPage, one: transactionPage },
-  { path: "sagas", title: "Sagas", all: sagasPage, one: sagaPage },
-  { path: "participants", title: "Participants", all: participantsPage },
-  { path: "locks", title: "Locks", all: locksPage },
+  { path: "", title: "Overview", list: overviewPage },
+  { path: "transactions", title: "Transactions", list: transactionsPage, detail: transactionPage },
+  { path: "sagas", title: "Sagas", list: sagasPage, detail: sagaPage },
+  { path: "participants", title: "Participants", list: participantsPage },
+  { path: "locks", title: "Locks", list: locksPage },
 ];
 const main = document.querySelector("main");
-const arrival = new URLSearchParams(location.search);
-let movedFrom = arrival.get("from")?.match(/^[\w.:[\]-]+$/)?.[0];
-let addresses; // of the members, when the page was loaded
+const failoverParams = new URLSearchParams(location.search);
+let movedFrom = failoverParams.get("from")?.match(/^[\w.:[\]-]+$/)?.[0];
+let addresses; // member addresses at page load
 let page;
 
 function open() {
   const [, path, id, search] = location.hash.match(/^#\/(\w*)(?:\/(\w[\w.]*))?(?:\?(.*))?$/) ?? [];
   const query = Object.fromEntries(new URLSearchParams(search));
-  const section = sections.find((each) => each.path === path) ?? sections[0];
+  const section = sections.find((entry) => entry.path === path) ?? sections[0];
   page?.close?.();
-  page = { section, ...(id && section.one ? section.one(id) : section.all(query)) };
+  page = { section, ...(id && section.detail ? section.detail(id) : section.list(query)) };
   main.replaceChildren();
   load(page);
   draw();
 }
 
-// One request at a time for each page. What changes meanwhile is asked for afterwards.
-async function load(one) {
-  one.isStale = true;
-  if (one.isLoading || !cell.status || (one.isLoaded && document.hidden)) return;
-  one.isLoading = true;
-  while (one.isStale && one === page) {
-    one.isStale = false;
+// Loads a page's data, with at most one request in flight. A change during the request triggers another.
+async function load(target) {
+  target.isStale = true;
+  if (target.isLoading || !store.status || (target.isLoaded && document.hidden)) return;
+  target.isLoading = true;
+  while (target.isStale && target === page) {
+    target.isStale = false;
     try {
-      await one.load();
-      one.problem = "";
+      await target.load();
+      target.error = "";
     } catch (error) {
-      one.problem = `This view is not up to date: ${error.message}`;
+      target.error = `This view may be stale: ${error.message}`;
     }
-    one.isLoaded = true;
+    target.isLoaded = true;
     draw();
   }
-  one.isLoading = false;
+  target.isLoading = false;
 }
 
 function navigation() {
-  const count = cell.status?.findings.length ?? 0;
+  const count = store.status?.findings.length ?? 0;
   document.title = `${count > 0 ? `(${count}) ` : ""}${page.section.title} · Vow`;
-  const link = (each) =>
+  const link = (entry) =>
     h(
       "a",
-      { href: view(each.path), "aria-current": each === page.section && "page" },
-      each.title,
-      each.path === "" && count > 0 && tag(count, severity(cell.status.findings[0])),
+      { href: view(entry.path), "aria-current": entry === page.section && "page" },
+      entry.title,
+      entry.path === "" && count > 0 && tag(count, severity(store.status.findings[0])),
     );
   return [
     h("span.brand", h("img", { src: "console/icon.svg", alt: "" }), "Vow"),
@@ -72,20 +72,22 @@ function navigation() {
 }
 
 function draw() {
-  const problem =
-    cell.problem ||
-    page.problem ||
-    (cell.status?.leading === false && "No node leads, so this page shows only what one member knows.");
-  // Behind a tunnel, a member's address may be that of something else on the reader's own machine.
-  const isElsewhere = arrival.has("to") && cell.cluster?.members.every((each) => each.node !== arrival.get("to"));
+  const error =
+    store.error ||
+    page.error ||
+    (store.status?.is_leader === false &&
+      "The cluster has no leader. This page shows only the local state of a single member.");
+  // Behind a tunnel, a member's address may reach an unrelated cluster on the user's machine.
+  const isOtherCluster =
+    failoverParams.has("to") && store.cluster?.members.every((member) => member.node !== failoverParams.get("to"));
   update(document.querySelector("header"), navigation());
   update(
     document.querySelector("#notices"),
-    movedFrom && h("p", `${movedFrom} stopped answering, so this page has moved to ${location.host}.`),
-    isElsewhere && h("p.critical", "This is another cell than the one that you were looking at."),
-    problem && h("p.warning", capital(problem)),
+    movedFrom && h("p", `${movedFrom} stopped responding. Switched to ${location.host}.`),
+    isOtherCluster && h("p.critical", "This is a different cluster from the one you were viewing."),
+    error && h("p.warning", capitalize(error)),
   );
-  if (cell.status) update(main, page.draw());
+  if (store.status) update(main, page.draw());
   main.setAttribute("aria-busy", !page.isLoaded);
   update(document.querySelector("footer"), `Served by ${location.host}. Times are in your time zone.`);
 }
@@ -98,15 +100,15 @@ addEventListener("hashchange", () => {
 });
 addEventListener("redraw", draw);
 document.addEventListener("visibilitychange", () => load(page));
-setInterval(() => document.hidden || draw(), 1000); // ages grow
+setInterval(() => document.hidden || draw(), 1000); // refreshes the displayed ages
 history.replaceState(null, "", location.pathname + location.hash);
 open();
-follow((hasChanged) => {
-  // The page's content policy names the members that it may move to. A new member needs a new policy.
-  const members = cell.cluster?.members.map((each) => each.http);
+watchStatus((hasChanged) => {
+  // The Content-Security-Policy lists the failover targets, so a new member requires a reload.
+  const members = store.cluster?.members.map((member) => member.http);
   addresses ??= members;
-  const hasNewMember = members?.some((each) => !addresses.includes(each));
-  if (hasNewMember && !cell.problem && !document.querySelector("dialog")) location.reload();
-  if (hasChanged || page.problem) load(page);
+  const hasNewMember = members?.some((item) => !addresses.includes(item));
+  if (hasNewMember && !store.error && !document.querySelector("dialog")) location.reload();
+  if (hasChanged || page.error) load(page);
   draw();
 });

@@ -1,26 +1,26 @@
-// Resources, with those that hold others up on top, and the processes that serve them.
-import { askLeader, cell, now } from "cluster.js";
-import { h } from "dom.js";
-import { duration, number } from "format.js";
-import { severity } from "overview.js";
-import { filters, said, section, table, tag, view } from "components.js";
+// Participants page: resources, with problems first, and the processes that serve them.
+import { callLeader, store, now } from "./cluster.js";
+import { h } from "./dom.js";
+import { duration, number } from "./format.js";
+import { severity } from "./overview.js";
+import { filters, untrusted, section, table, tag, view } from "./components.js";
 
-const rowsMax = 100;
-const rateOverMs = 5000;
-const troubles = {
+const maxRows = 100;
+const rateWindowMs = 5000;
+const findingLabels = {
   participant_down: "not served",
-  resource_fails: "failing",
-  resource_slow: "falls behind",
+  resource_failing: "failing",
+  resource_slow: "slow",
   hot_row: "contended",
 };
 
-const findingAbout = ({ resource }) => cell.status.findings.find((each) => each.resource === resource);
+const findingFor = ({ resource }) => store.status.findings.find((finding) => finding.resource === resource);
 
 function health(resource) {
-  const finding = findingAbout(resource);
-  if (finding) return tag(troubles[finding.kind] ?? "needs attention", severity(finding));
+  const finding = findingFor(resource);
+  if (finding) return tag(findingLabels[finding.kind] ?? "needs attention", severity(finding));
   if (resource.instances === 0) return "not served";
-  return resource.failing > 0 ? "retrying" : "well";
+  return resource.failing > 0 ? "retrying" : "healthy";
 }
 
 function backlog({ resource, backlog, oldest_xid }) {
@@ -28,62 +28,64 @@ function backlog({ resource, backlog, oldest_xid }) {
   return backlog === 0 ? 0 : h("a", { href }, number(backlog));
 }
 
-function served({ serves, serves_left_out }) {
-  const names = serves.slice(0, 10).map((each) => each.resource);
-  const more = serves.length - names.length + serves_left_out;
-  return said(names.join(", ") + (more > 0 ? ` and ${number(more)} more` : ""));
+function served({ resources, resources_omitted }) {
+  const names = resources.slice(0, 10).map((item) => item.resource);
+  const more = resources.length - names.length + resources_omitted;
+  return untrusted(names.join(", ") + (more > 0 ? ` and ${number(more)} more` : ""));
 }
 
-function limited(rows, columns, ifEmpty) {
-  const more = rows?.length > rowsMax && `${number(rows.length - rowsMax)} more are not shown. Find them by name.`;
-  return [table(rows?.slice(0, rowsMax), columns, ifEmpty), h("p.remark", more)];
+function limited(rows, columns, emptyText) {
+  const more = rows?.length > maxRows && `${number(rows.length - maxRows)} more not shown. Filter by name to see them.`;
+  return [table(rows?.slice(0, maxRows), columns, emptyText), h("p.remark", more)];
 }
 
 export function participantsPage(query) {
-  const fits = (name) => name.includes(query.name ?? "");
+  const matches = (name) => name.includes(query.name ?? "");
   let resources;
   let sessions;
-  const counts = []; // of confirmed commands, at each load of the last seconds
+  const counts = []; // recent snapshots of the confirmed command counts
 
-  function rate({ resource, done }) {
-    while (counts.length > 1 && counts[1].at < now() - rateOverMs) counts.shift();
+  function rate({ resource, completed }) {
+    while (counts.length > 1 && counts[1].at < now() - rateWindowMs) counts.shift();
     const isQuiet = now() - counts.at(-1).at > 2000;
     const ms = (isQuiet ? now() : counts.at(-1).at) - counts[0].at;
-    return ms < 500 ? "…" : `${number((Math.max(done - (counts[0].done.get(resource) ?? 0), 0) * 1000) / ms)} /s`;
+    return ms < 500
+      ? "…"
+      : `${number((Math.max(completed - (counts[0].completed.get(resource) ?? 0), 0) * 1000) / ms)} /s`;
   }
-  const ofResources = {
-    Resource: (each) => said(each.resource),
+  const resourceColumns = {
+    Resource: (row) => untrusted(row.resource),
     State: health,
-    "#Processes": (each) => each.instances,
+    "#Processes": (row) => row.instances,
     "#Backlog": backlog,
-    "#Oldest": (each) => each.backlog > 0 && duration(each.oldest_ms),
+    "#Oldest": (row) => row.backlog > 0 && duration(row.oldest_ms),
     "#Confirmed": rate,
-    "#Time for each": (each) => each.done > 0 && duration(each.confirms_in_ms),
-    "Last error": (each) => said(each.last_error),
+    "#Latency": (row) => row.completed > 0 && duration(row.confirm_latency_ms),
+    "Last error": (row) => untrusted(row.last_error),
   };
-  const ofSessions = {
-    Process: (each) => said(each.process),
-    State: (each) => (each.silent_ms < 2000 ? "connected" : `silent for ${duration(each.silent_ms)}`),
+  const sessionColumns = {
+    Process: (row) => untrusted(row.process),
+    State: (row) => (row.idle_ms < 2000 ? "connected" : `idle for ${duration(row.idle_ms)}`),
     Serves: served,
-    "#At work": (each) => number(each.in_flight),
-    "#Queued": (each) => number(each.queued),
+    "#In flight": (row) => number(row.in_flight),
+    "#Queued": (row) => number(row.queued),
   };
   return {
     async load() {
-      const answers = await Promise.all([askLeader("resources"), askLeader("sessions")]);
-      const urgency = (each) => (findingAbout(each) ? 1 + each.oldest_ms : 0);
-      resources = answers[0].resources.filter((each) => fits(each.resource)).sort((a, b) => urgency(b) - urgency(a));
-      sessions = answers[1].sessions.filter(
-        (each) => fits(each.process) || each.serves.some((it) => fits(it.resource)),
+      const replies = await Promise.all([callLeader("resources"), callLeader("sessions")]);
+      const urgency = (item) => (findingFor(item) ? 1 + item.oldest_ms : 0);
+      resources = replies[0].resources.filter((info) => matches(info.resource)).sort((a, b) => urgency(b) - urgency(a));
+      sessions = replies[1].sessions.filter(
+        (item) => matches(item.process) || item.resources.some((entry) => matches(entry.resource)),
       );
-      counts.push({ at: now(), done: new Map(resources.map((each) => [each.resource, each.done])) });
+      counts.push({ at: now(), completed: new Map(resources.map((info) => [info.resource, info.completed])) });
     },
     draw: () => [
       h("h1", "Participants"),
-      h("p.lead", "A backlog is what a database or a service was told to do, and has not confirmed yet."),
+      h("p.lead", "The backlog is the number of commands that a database or service has not yet confirmed."),
       filters(query, { name: ["Resource or process"] }, (entered) => view("participants", entered)),
-      section("Resources", limited(resources, ofResources, "No resource was found.")),
-      section("Processes", limited(sessions, ofSessions, "No process was found.")),
+      section("Resources", limited(resources, resourceColumns, "No resources found.")),
+      section("Processes", limited(sessions, sessionColumns, "No processes found.")),
     ],
   };
 }

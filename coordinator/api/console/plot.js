@@ -1,16 +1,16 @@
-// One figure over time. Pointing at a plot shows the values of that moment in all of them.
-import { h, redraw } from "dom.js";
-import { duration, time } from "format.js";
+// Time series plot. Hovering over a plot shows the values at that time in all plots.
+import { h, redraw } from "./dom.js";
+import { duration, time } from "./format.js";
 
-const columnsMax = 120;
-let pointer; // from 0 to 1, across a plot
+const maxColumns = 120;
+let pointer; // horizontal position, from 0 to 1
 
-export const sum = (samples, name) => samples.reduce((all, each) => all + (each[name] ?? 0), 0);
+export const sum = (samples, name) => samples.reduce((all, item) => all + (item[name] ?? 0), 0);
 
-// 1, 2 or 5, times a power of ten.
+// Rounds up to 1, 2 or 5 times a power of ten.
 export function roundUp(value) {
   const power = 10 ** Math.floor(Math.log10(Math.max(value, 1)));
-  return [1, 2, 5, 10].find((each) => each * power >= value) * power;
+  return [1, 2, 5, 10].find((item) => item * power >= value) * power;
 }
 
 function point(event) {
@@ -19,7 +19,7 @@ function point(event) {
   redraw();
 }
 
-// A step for each value. Where nothing is known, there is a gap.
+// Draws a step line, with gaps for missing values.
 function outline(values, top) {
   let line = "";
   let area = "";
@@ -32,18 +32,18 @@ function outline(values, top) {
   return [h("path.area", { d: area }), h("path.line", { d: line })];
 }
 
-// `valueOf` makes one value of the samples of a column, and `format` its text.
+// `valueOf` aggregates the samples of a column, and `format` formats the result.
 export function plot(title, span, samples, valueOf, format) {
-  const stepMs = Math.max(span.ms / columnsMax, 1000);
+  const stepMs = Math.max(span.ms / maxColumns, 1000);
   const from = Math.ceil((span.to - 2000) / stepMs) * stepMs - span.ms;
   const columns = Array.from({ length: span.ms / stepMs }, () => []);
-  for (const each of samples) columns[Math.floor((each.at_ms - from) / stepMs)]?.push(each);
-  const values = columns.map((some) => (some.length > 0 ? valueOf(some) : undefined));
-  const highest = Math.max(...values.map((each) => each ?? 0));
+  for (const sample of samples) columns[Math.floor((sample.at_ms - from) / stepMs)]?.push(sample);
+  const values = columns.map((bucket) => (bucket.length > 0 ? valueOf(bucket) : undefined));
+  const highest = Math.max(...values.map((value) => value ?? 0));
   const top = roundUp(highest);
   const x = pointer === undefined ? undefined : Math.floor(pointer * values.length);
-  const shown = x === undefined ? values.slice(-4).findLast((each) => each !== undefined) : values[x];
-  const picture = h(
+  const displayed = x === undefined ? values.slice(-4).findLast((item) => item !== undefined) : values[x];
+  const svg = h(
     "svg",
     {
       viewBox: `0 0 ${values.length} 100`,
@@ -58,9 +58,9 @@ export function plot(title, span, samples, valueOf, format) {
   );
   return h(
     "figure.plot",
-    h("figcaption", title, h("b", shown === undefined ? "–" : format(shown))),
+    h("figcaption", title, h("b", displayed === undefined ? "–" : format(displayed))),
     h("div.axis", h("span", x !== undefined && `at ${time(from + x * stepMs)}`), h("span", format(top))),
-    picture,
+    svg,
     h("div.axis", h("span", time(from)), h("span", "now")),
   );
 }

@@ -1,81 +1,82 @@
-// One saga: what it waits for or how it ended, the attempts at its steps over time, and what can be done.
-import { actions } from "actions.js";
-import { now } from "cluster.js";
-import { h } from "dom.js";
-import { duration, state, time, waitOf } from "format.js";
-import { facts, linkTo, quote, said, section, table, tag } from "components.js";
-import { timeline } from "timeline.js";
-import { detailPage } from "transaction.js";
+// Saga detail page: state, timeline of step attempts, and admin actions.
+import { actions } from "./actions.js";
+import { now } from "./cluster.js";
+import { h } from "./dom.js";
+import { duration, state, time, blockedOn } from "./format.js";
+import { definitionList, linkTo, quote, untrusted, section, table, tag } from "./components.js";
+import { timeline } from "./timeline.js";
+import { detailPage } from "./transaction.js";
 
-const barsMax = 200; // of one step
-const listedMax = 10;
-const runs = (one) => ["running", "compensating"].includes(one.state);
+const maxBars = 200; // per step
+const maxListed = 10;
+const isActive = (saga) => ["running", "compensating"].includes(saga.state);
 
-function looksOf({ came_to, undoes }) {
-  if (came_to === "done") return undoes ? { kind: "middle", name: "undone" } : { kind: "done", name: "done" };
-  if (came_to === "error") return { kind: "failed", name: "failed" };
-  return came_to === "refused" ? { kind: "pending", name: "refused" } : { kind: "early", name: "not yet" };
+function attemptStyle({ result, compensation }) {
+  if (result === "completed")
+    return compensation ? { kind: "middle", name: "compensated" } : { kind: "done", name: "completed" };
+  if (result === "error") return { kind: "failed", name: "failed" };
+  return result === "refused" ? { kind: "pending", name: "refused" } : { kind: "early", name: "pending" };
 }
 
-function barsOf(one, step) {
-  const attempts = one.attempts.filter((each) => each.step === step.name).slice(-barsMax);
-  const bars = attempts.map((each) => ({
-    from: each.at_ms - each.took_ms,
-    to: each.at_ms,
-    note: each.text,
-    ...looksOf(each),
+function barsOf(saga, step) {
+  const attempts = saga.attempts.filter((attempt) => attempt.step === step.name).slice(-maxBars);
+  const bars = attempts.map((attempt) => ({
+    from: attempt.at_ms - attempt.duration_ms,
+    to: attempt.at_ms,
+    note: attempt.error,
+    ...attemptStyle(attempt),
   }));
-  if (step.attempted_ms) bars.push({ from: step.attempted_ms, to: now(), kind: "early", name: "not answered yet" });
-  if (step.next_attempt_in_ms && !one.paused) {
-    const pause = { kind: "planned", name: "until the next attempt" };
-    bars.unshift({ from: bars.at(-1)?.to ?? one.read_ms, to: one.read_ms + step.next_attempt_in_ms, ...pause });
+  if (step.attempted_ms) bars.push({ from: step.attempted_ms, to: now(), kind: "early", name: "in flight" });
+  if (step.next_attempt_in_ms && !saga.paused) {
+    const pause = { kind: "planned", name: "backoff" };
+    bars.unshift({ from: bars.at(-1)?.to ?? saga.read_ms, to: saga.read_ms + step.next_attempt_in_ms, ...pause });
   }
   return bars;
 }
 
-function sentence(one) {
+function summary(saga) {
   const ends = {
-    done: "All of its steps are done.",
-    compensated: "What it had done is undone.",
-    forced: "An operator has ended it as it was.",
+    completed: "All steps completed.",
+    compensated: "All executed steps were compensated.",
+    forced: "An operator forced the saga to end.",
   };
   return [
-    one.reason && ["It has turned back: ", said(one.reason), ". "],
-    one.waiting_for ? ["It waits for ", said(waitOf(one)), "."] : ends[one.state],
+    saga.reason && ["Aborted: ", untrusted(saga.reason), ". "],
+    saga.blocked_on ? ["Waiting for ", untrusted(blockedOn(saga)), "."] : ends[saga.state],
   ];
 }
 
-function possible(one) {
-  if (!runs(one)) return [];
-  const action = (title, verb, act, explains, more) => ({
+function availableActions(saga) {
+  if (!isActive(saga)) return [];
+  const action = (title, verb, name, description, more) => ({
     title,
-    explains,
-    command: ["saga", verb, one.saga],
-    path: `sagas/${one.saga}/act`,
-    body: { act },
+    description,
+    command: ["saga", verb, saga.saga],
+    path: `sagas/${saga.saga}/actions`,
+    body: { action: name },
     ...more,
   });
-  const undone = one.state === "compensating";
+  const compensated = saga.state === "compensating";
   const skip = ({ name }) =>
-    action(`Skip ${name}`, "skip", "skip", `Records that you have ${undone ? "undone" : "done"} this step by hand.`, {
-      command: ["saga", "skip", one.saga, name],
-      flags: undone ? ["--compensated"] : [],
-      body: { act: "skip", step: name, undone },
-      asksOutput: !undone,
+    action(`Skip ${name}`, "skip", "skip", `Marks the step as manually ${compensated ? "compensated" : "completed"}.`, {
+      command: ["saga", "skip", saga.saga, name],
+      flags: compensated ? ["--compensated"] : [],
+      body: { action: "skip", step: name, compensated },
+      asksOutput: !compensated,
       isFinal: true,
     });
-  const stuck = one.steps.filter((each) => each.last_error || each.state === "due");
-  const mayTurnBack = !undone && !one.steps.some((each) => each.pivot && each.state !== "waiting");
+  const stuck = saga.steps.filter((step) => step.last_error || step.state === "ready");
+  const canAbort = !compensated && !saga.steps.some((step) => step.pivot && step.state !== "waiting");
   return [
-    stuck.length > 0 &&
-      !one.paused &&
-      action("Retry now", "retry", "try_again", "Tries again at once what has failed."),
-    one.paused
-      ? action("Resume", "resume", "resume", "Lets it go on.")
-      : action("Pause", "pause", "pause", "Attempts nothing new until it is resumed. Its deadline stays."),
+    stuck.length > 0 && !saga.paused && action("Retry now", "retry", "retry", "Retries the failing steps immediately."),
+    saga.paused
+      ? action("Resume", "resume", "resume", "Continues the saga.")
+      : action("Pause", "pause", "pause", "Starts no new attempts until resumed. The deadline still applies."),
     stuck.map(skip),
-    mayTurnBack && action("Abort", "abort", "turn_back", "Undoes what it has done.", { isFinal: true }),
-    action("End as it is", "force", "force", "Nothing more is done or undone.", { isFinal: true }),
+    canAbort && action("Abort", "abort", "abort", "Compensates the executed steps.", { isFinal: true }),
+    action("Force end", "force", "force", "Ends the saga without executing or compensating further steps.", {
+      isFinal: true,
+    }),
   ];
 }
 
@@ -86,48 +87,52 @@ function json(title, value) {
   );
 }
 
-function details(one) {
-  const errors = one.steps.map((each) => each.last_error && quote(`${each.name}: ${each.last_error}`));
-  const rows = one.steps.map((step) => ({ label: step.name, bars: barsOf(one, step) }));
+function details(saga) {
+  const errors = saga.steps.map((step) => step.last_error && quote(`${step.name}: ${step.last_error}`));
+  const rows = saga.steps.map((step) => ({ label: step.name, bars: barsOf(saga, step) }));
   const steps = {
-    Step: (each) => h("span", said(each.name), each.pivot && " (pivot)"),
-    State: (each) => (each.last_error ? tag("failing", "warning") : tag(state(each.state))),
-    "Done by": (each) => h("span", said(each.call), each.at && [" at ", said(each.at)]),
-    "#Next attempt in": (each) => each.next_attempt_in_ms > 0 && duration(each.next_attempt_in_ms),
-    Output: (each) => json("Show", each.output),
+    Step: (row) => h("span", untrusted(row.name), row.pivot && " (pivot)"),
+    State: (row) => (row.last_error ? tag("failing", "warning") : tag(state(row.state))),
+    Executor: (row) => h("span", untrusted(row.call), row.process && [" at ", untrusted(row.process)]),
+    "#Next attempt in": (row) => row.next_attempt_in_ms > 0 && duration(row.next_attempt_in_ms),
+    Output: (row) => json("Show", row.output),
   };
   const attempts = {
-    Answered: (each) => h("time", time(each.at_ms)),
-    Step: (each) => h("span", each.undoes && "undo ", said(each.step)),
-    "#Took": (each) => duration(each.took_ms),
-    Result: (each) => h("span", looksOf(each).name, each.text && [": ", said(each.text)]),
+    Time: (row) => h("time", time(row.at_ms)),
+    Step: (row) => h("span", row.compensation && "compensate ", untrusted(row.step)),
+    "#Duration": (row) => duration(row.duration_ms),
+    Result: (row) => h("span", attemptStyle(row).name, row.error && [": ", untrusted(row.error)]),
   };
-  const acts = {
-    When: (each) => time(each.at_ms),
-    What: (each) => h("span", state(each.act), " ", said(each.step)),
-    Who: (each) => said(each.who),
-    Why: (each) => said(each.why),
+  const actionColumns = {
+    Time: (row) => time(row.at_ms),
+    Action: (row) => h("span", state(row.action), " ", untrusted(row.step)),
+    Operator: (row) => untrusted(row.operator_name),
+    Reason: (row) => untrusted(row.reason),
   };
-  const latest = [...one.attempts].reverse();
-  const earlier = latest.slice(listedMax, barsMax);
+  const latest = [...saga.attempts].reverse();
+  const earlier = latest.slice(maxListed, maxBars);
   return [
-    h("h1", "Saga ", said(one.name), " ", tag(one.paused ? "paused" : one.state)),
-    h("p.lead", sentence(one)),
+    h("h1", "Saga ", untrusted(saga.name), " ", tag(saga.paused ? "paused" : saga.state)),
+    h("p.lead", summary(saga)),
     h("div.errors", errors),
-    facts({
-      Id: h("span.id", one.saga),
-      Began: time(one.begun_ms),
-      "With transaction": linkTo("transactions", one.saga.split(".")[0]),
-      Deadline: one.state === "running" && one.deadline_ms > 0 && time(one.deadline_ms),
-      Input: json("Show", one.input),
+    definitionList({
+      ID: h("span.id", saga.saga),
+      Started: time(saga.start_time_ms),
+      Transaction: linkTo("transactions", saga.saga.split(".")[0]),
+      Deadline: saga.state === "running" && saga.deadline_ms > 0 && time(saga.deadline_ms),
+      Input: json("Show", saga.input),
     }),
-    rows.length > 0 && timeline(one.begun_ms, rows, runs(one) && { at: now(), name: "now" }),
-    section("Steps", table(one.steps, steps, "It has no step yet.")),
-    h("div", actions(possible(one)), one.acts.length > 0 && section("What operators did", table(one.acts, acts))),
+    rows.length > 0 && timeline(saga.start_time_ms, rows, isActive(saga) && { at: now(), name: "now" }),
+    section("Steps", table(saga.steps, steps, "No steps yet.")),
+    h(
+      "div",
+      actions(availableActions(saga)),
+      saga.actions.length > 0 && section("Admin actions", table(saga.actions, actionColumns)),
+    ),
     section(
       "Attempts",
-      table(latest.slice(0, listedMax), attempts, "The history has no attempt of it."),
-      earlier.length > 0 && h("details", h("summary", `${earlier.length} before these`), table(earlier, attempts)),
+      table(latest.slice(0, maxListed), attempts, "No attempts in the history."),
+      earlier.length > 0 && h("details", h("summary", `${earlier.length} earlier`), table(earlier, attempts)),
     ),
   ];
 }

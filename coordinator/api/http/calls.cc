@@ -1,4 +1,4 @@
-// From a request to a call of the interface, and from its answer to a response.
+// Translates HTTP requests to API calls, and their results to responses.
 #include <algorithm>
 
 #include <fmt/format.h>
@@ -12,29 +12,29 @@ namespace {
 
 using Code = services::Problem::Code;
 
-// Reads the fields of the body, together with those in the path and the query. The error is a sentence.
+// Creates the call from the body, path and query parameters.
 Result<std::shared_ptr<api::Call>, std::string> read(const RequestContext& context) {
   const api::Method& method = context.call->method;
   auto fields = json::parse_object(context.request.body);
   if (!fields) return Failure{fields.error()};
   for (const auto& [name, text] : context.parameters) {
     if ((*fields)->has(name))
-      return Failure{fmt::format("{}: expected it once, got it twice", vow::quoted(name))};
+      return Failure{fmt::format("{}: specified more than once", vow::quoted(name))};
     const bool belongs_in_body =
         method.verb != "GET" && method.path.find("{" + name + "}") == std::string::npos;
-    if (belongs_in_body && std::ranges::count(method.takes, name, &api::Field::name) > 0)
-      return Failure{fmt::format("{}: expected it in the body, got it in the query", vow::quoted(name))};
+    if (belongs_in_body && std::ranges::count(method.request_fields, name, &api::Field::name) > 0)
+      return Failure{fmt::format("{}: must be in the body, not in the query", vow::quoted(name))};
     (*fields)->set(name, api::Unquoted{text});
   }
   return context.call->from_json(*fields);
 }
 
-Response refuse_no_answer(NoAnswer reason, bool is_harmless_again) {
+Response refuse_no_answer(NoAnswer reason, bool is_idempotent) {
   const std::string why =
-      reason == NoAnswer::stopping ? "this node is being stopped" : "this node did not answer in time";
-  if (is_harmless_again) return refuse(Code::not_ready, why + ": try again, or ask another node");
+      reason == NoAnswer::stopping ? "this node is shutting down" : "the node timed out";
+  if (is_idempotent) return refuse(Code::not_ready, why + "; retry, or use another node");
   return refuse(Code::unknown,
-                why + "; it may yet carry the request out, or may have done so: ask again what became of it");
+                why + "; the request may still take effect, so query its outcome");
 }
 
 Response response_to(const api::Call& call) {
@@ -61,7 +61,7 @@ Answer carry_out(const RequestContext& context) {
       });
   if (!is_taken) {
     return refuse(Code::overloaded,
-                  "too many requests wait for this node; this one was not carried out: try again later");
+                  "too many pending requests; this request was not executed, retry later");
   }
   const auto note = [&log = context.options.on_operator_act, call](const std::string& came_to) {
     if (!call->act.empty()) log(call->act + ": " + came_to);
@@ -72,8 +72,8 @@ Answer carry_out(const RequestContext& context) {
     return response_to(*call);
   };
   const auto otherwise = [call, note](NoAnswer why) {
-    note("no answer in time");
-    return refuse_no_answer(why, call->method.is_harmless_again);
+    note("timed out");
+    return refuse_no_answer(why, call->method.is_idempotent);
   };
   return DeferredResponse{patience, answer, otherwise};
 }

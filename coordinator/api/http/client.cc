@@ -26,7 +26,7 @@ using Handles = std::unique_ptr<CURLM, Releases<&curl_multi_cleanup>>;
 using Url = std::unique_ptr<CURLU, Releases<&curl_url_cleanup>>;
 using Headers = std::unique_ptr<curl_slist, Releases<&curl_slist_free_all>>;
 
-// "flights:8080", as libcurl itself reads the address.
+// Returns the host and port as libcurl parses them.
 std::pair<std::string, std::string> host_and_port(const std::string& url) {
   const Url parsed(curl_url());
   if (curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), 0) != CURLUE_OK) return {};
@@ -65,7 +65,7 @@ class Sender::Worker {
  public:
   Worker(Options options, services::Loop& loop) : options_(std::move(options)), loop_(loop) {
     static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
-    VOW_CHECK(ready == CURLE_OK, "libcurl cannot be used: {}", curl_easy_strerror(ready));
+    VOW_CHECK(ready == CURLE_OK, "cannot initialize libcurl: {}", curl_easy_strerror(ready));
     multi_.reset(curl_multi_init());
     thread_ = std::thread([this] { run(); });
     pthread_setname_np(thread_.native_handle(), options_.thread);
@@ -101,12 +101,12 @@ class Sender::Worker {
       while (const CURLMsg* const message = curl_multi_info_read(multi_.get(), &left))
         ended(message->easy_handle, message->data.result);
       tell();
-      // What the loop had no room for is told a little later.
+      // Retry soon if the loop's queue was full.
       curl_multi_poll(multi_.get(), nullptr, 0, answered_.empty() ? 1'000 : 10, nullptr);
     }
   }
 
-  // False: it is to stop.
+  // Starts the queued transfers. Returns false if the worker must stop.
   bool take_new() {
     std::vector<std::unique_ptr<Transfer>> all;
     {
@@ -118,7 +118,7 @@ class Sender::Worker {
       const auto [host, port] = host_and_port(each->what.url);
       each->host = host.empty() ? each->what.url : host + ':' + port;
       std::string refusal = options_.refusal(host, each->host);
-      if (at_work_.size() >= each->what.at_once_max) refusal = "too many requests are on their way already";
+      if (at_work_.size() >= each->what.at_once_max) refusal = "too many concurrent requests";
       if (!refusal.empty()) {
         answered_.emplace_back(std::move(each->done), Failure{std::move(refusal)});
         continue;
@@ -137,7 +137,7 @@ class Sender::Worker {
     for (const auto& [name, value] : one->what.headers)
       one->headers.reset(curl_slist_append(one->headers.release(), (name + ": " + value).c_str()));
     one->headers.reset(
-        curl_slist_append(one->headers.release(), "expect:"));  // else a longer body waits a second
+        curl_slist_append(one->headers.release(), "expect:"));  // avoids a 1 s delay for large bodies
     curl_easy_setopt(handle, CURLOPT_URL, one->what.url.c_str());
     curl_easy_setopt(handle, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(handle, CURLOPT_PROXY, "");
@@ -188,7 +188,7 @@ class Sender::Worker {
   std::mutex mutex_;  // guards the next two
   std::vector<std::unique_ptr<Transfer>> new_;
   bool stopping_ = false;
-  // The thread's own.
+  // Worker thread only.
   std::map<CURL*, std::unique_ptr<Transfer>> at_work_;
   std::vector<Handle> free_;
   std::vector<Answered> answered_;

@@ -1,4 +1,5 @@
-// Sends requests by HTTP: thousands at a time, on one thread of its own. Redirects are not followed.
+// Asynchronous HTTP client that runs thousands of concurrent requests on its own thread. Does not follow
+// redirects.
 #pragma once
 
 #include <chrono>
@@ -17,8 +18,9 @@ namespace vow::http {
 class Sender {
  public:
   struct Options {
-    const char* thread = "vow-sender";  // its name
-    // Why nothing may be sent to this host; empty: it may. The host is empty if the URL has none.
+    const char* thread = "vow-sender";  // thread name
+    // Returns an error message if the host is not allowed, or an empty string. `host` is empty if the URL has
+    // none.
     std::function<std::string(const std::string& host, const std::string& with_port)> refusal =
         [](const std::string&, const std::string&) { return std::string(); };
   };
@@ -28,21 +30,21 @@ class Sender {
     std::vector<std::pair<std::string, std::string>> headers;
     std::string body;
     std::chrono::milliseconds timeout{0};
-    std::size_t response_bytes_max = 0;  // a longer body counts as empty
+    std::size_t response_bytes_max = 0;  // a longer body is returned as empty
     std::size_t at_once_max =
-        std::numeric_limits<std::size_t>::max();  // it is not sent beside so many others
+        std::numeric_limits<std::size_t>::max();  // fails if this many are in flight
   };
   struct Received {
     int status = 0;
     std::string body;
   };
-  // The error says why there is no response.
+  // Receives the response or a transport error.
   using Done = std::function<void(Result<Received, std::string>)>;
 
   Sender(Options options, services::Loop& loop);
-  // Requests under way are given up, and never answered.
+  // Abandons requests in flight without calling their callbacks.
   ~Sender();
-  // Any thread may call it. `done` is called later, on the loop.
+  // Thread-safe. `done` is called later, on the loop.
   void send(Outgoing request, Done done);
 
  private:

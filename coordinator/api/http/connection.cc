@@ -13,13 +13,13 @@ namespace {
 
 using Code = services::Problem::Code;
 
-// How many bytes a client may still send after the last response of its connection.
+// Maximum bytes to discard after a connection's last response.
 constexpr std::size_t left_behind_max = 4u << 20;
-// How many bytes of further requests are kept while the current one is not answered.
+// Maximum bytes of pipelined requests to buffer while a request is in progress.
 constexpr std::size_t ahead_bytes_max = 64u << 10;
-// How many requests of one connection are answered in a row, before others have their turn.
+// Maximum consecutive requests served before yielding to other connections.
 constexpr int requests_of_a_turn = 64;
-// A client that has closed its side may still read the answer, if it comes at once.
+// Time for which a half-closed connection still waits for its response.
 constexpr std::uint64_t gone_ms = 100;
 
 std::uint64_t now_us() {
@@ -34,7 +34,7 @@ Response Connection::said(Say say) {
   try {
     return say();
   } catch (const std::exception& defect) {
-    return refuse(Code::unknown, fmt::format("a defect of Vow, please report it: {}", defect.what()));
+    return refuse(Code::unknown, fmt::format("internal error, please report it: {}", defect.what()));
   }
 }
 
@@ -78,7 +78,7 @@ void Connection::enter(Stage stage) {
       break;
     case Stage::closed:
       --shared_.counts.open;
-      // Nobody receives this response, but making it also logs an operator's act.
+      // The response is discarded, but building it writes the audit log of an admin action.
       if (deferred_) (void)said([this] { return deferred_->otherwise(NoAnswer::late); });
       deferred_.reset();
       (void)shared_.unsent.changes(std::exchange(unsent_charged_, 0), 0);
@@ -109,7 +109,7 @@ void Connection::readable() {
   if (stage_ == Stage::idle) enter(Stage::reading);
   if (stage_ == Stage::reading) return proceed();
   if (reader_.kept() <= ahead_bytes_max) return;
-  // The connection is still read, to notice when the client leaves.
+  // Keep reading to detect a disconnect.
   is_deaf_ = true;
   stays_ = false;
 }
@@ -128,7 +128,7 @@ void Connection::at_end() {
 
 void Connection::proceed() {
   for (int served = 0; stage_ == Stage::idle || stage_ == Stage::reading; ++served) {
-    if (served == requests_of_a_turn) return writable_.enable();  // and go on from there
+    if (served == requests_of_a_turn) return writable_.enable();  // resumes in the write callback
     auto incoming = reader_.next();
     if (!incoming && has_ended_) return at_end();
     if (!incoming) {
@@ -139,7 +139,7 @@ void Connection::proceed() {
       const std::size_t kept = reader_.has_begun() ? reader_.kept() : 0;
       if (!shared_.partial.changes(std::exchange(charged_, kept), kept))
         return refuse_and_leave(
-            refuse(Code::overloaded, "too many requests are on their way: try again later"));
+            refuse(Code::overloaded, "too many partially received requests; retry later"));
       enter(reader_.has_begun() ? Stage::reading : Stage::idle);
       readable_.enable();
       return;
@@ -211,7 +211,7 @@ bool Connection::flush() {
     enter(Stage::idle);
     return true;
   }
-  // If the connection were closed with bytes unread, the client's system would throw the response away, too.
+  // Closing with unread input would reset the connection, and the client could lose the response.
   ::shutdown(socket_.get(), SHUT_WR);
   enter(has_ended_ ? Stage::closed : Stage::leaving);
   if (stage_ == Stage::leaving) readable_.enable();
@@ -229,7 +229,7 @@ void Connection::look_at_clock(std::uint64_t now_ms) {
     ++shared_.counts.slow;
     return refuse_and_leave(
         refuse(Code::invalid,
-               fmt::format("the whole request must arrive within {} ms", shared_.options.read_ms_max), 408));
+               fmt::format("timed out after {} ms while reading the request", shared_.options.read_ms_max), 408));
   }
   if (stage_ == Stage::writing) ++shared_.counts.slow;
   enter(Stage::closed);
@@ -238,8 +238,8 @@ void Connection::look_at_clock(std::uint64_t now_ms) {
 void Connection::make_room() {
   ++shared_.counts.crowded;
   if (stage_ == Stage::idle) return enter(Stage::closed);
-  refuse_and_leave(refuse(Code::overloaded, "too many connections wait for their turn: try again later"));
-  enter(Stage::closed);  // its place is needed now, even if the response is not sent yet
+  refuse_and_leave(refuse(Code::overloaded, "too many connections; retry later"));
+  enter(Stage::closed);  // the slot is needed even if the response is unsent
 }
 
 void Connection::stop() {
@@ -247,7 +247,7 @@ void Connection::stop() {
   if (stage_ == Stage::answering)
     return respond(said([this] { return deferred_->otherwise(NoAnswer::stopping); }));
   if (stage_ == Stage::reading)
-    return refuse_and_leave(refuse(Code::not_ready, "this node is being stopped: ask another"));
+    return refuse_and_leave(refuse(Code::not_ready, "this node is shutting down; use another node"));
   if (stage_ != Stage::writing) enter(Stage::closed);
 }
 

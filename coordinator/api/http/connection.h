@@ -1,14 +1,14 @@
-// One connection, on the server's thread.
+// An HTTP connection. Used only on the server thread.
 //
-//   stage      ends with                        at its deadline
-//   idle       a request's first byte           told so (408) if none ever came; else closed
-//   reading    the request's last byte          told so (408)
-//   answering  the loop's answer                told that there is no answer
-//   writing    the response's last byte         cut off
-//   leaving    the client's end                 cut off
+//    stage       ends with                     on timeout
+//    idle        first byte of a request       408 if there was no request yet, otherwise close
+//    reading     last byte of the request      408
+//    processing  completion by the loop        timeout response
+//    writing     last byte of the response     close
+//    draining    EOF from the client           close
 //
-//   idle ──▶ reading ──▶ answering ──▶ writing ──▶ idle
-//               └──────── refused ───────▶│  └────▶ leaving
+//    idle ──▶ reading ──▶ processing ──▶ writing ──▶ idle
+//                └──────── rejected ───────▶│  └────▶ draining
 #pragma once
 
 #include <cstdint>
@@ -30,23 +30,23 @@ namespace vow::http {
 
 class Connection;
 
-// Identifies a request to the loop, which may answer when the connection is already gone.
+// Identifies a request to the loop, which may complete it after the connection has closed.
 struct Completion {
   std::uint64_t connection = 0;
   std::uint64_t request = 0;
 };
 
-// The order in which connections make room for others. Those that were answered before are closed first, then
-// those that are yet to ask; within each kind, first the one that has been so for longest.
+// Eviction order: idle keep-alive connections first, then those still sending a request; oldest first within
+// each group.
 using Place = std::pair<bool, std::uint64_t>;
 
-// What the connections of a server share. Used on its thread alone, but for `done`.
+// State shared by a server's connections. Server thread only, except for the callbacks created by `done`.
 struct Shared {
   const Options& options;
   const net::EventBase& base;
   Router& router;
   Counts& counts;
-  std::function<std::function<void()>(Completion)> done;  // makes the function that the loop is to call
+  std::function<std::function<void()>(Completion)> done;  // creates the loop's completion callback
   net::MemoryBudget partial;
   net::MemoryBudget unsent;
   std::set<std::pair<Place, Connection*>> may_go{};
@@ -62,12 +62,12 @@ class Connection {
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  // The loop has done its part for this request.
+  // Sends the response to a request that the loop has completed.
   void answered(std::uint64_t request);
   void look_at_clock(std::uint64_t now_ms);
-  // Closes the connection, because another one needs its place.
+  // Closes the connection to admit a new one.
   void make_room();
-  // The server ends: clients that wait get a response now.
+  // Responds immediately to a waiting client during shutdown.
   void stop();
   [[nodiscard]] bool has_unsent() const { return stage_ == Stage::writing; }
 
@@ -77,15 +77,15 @@ class Connection {
   void enter(Stage stage);
   void readable();
   void at_end();
-  // Serves the requests that have arrived, until it must wait for something.
+  // Serves buffered requests until it would block.
   void proceed();
   void serve(const Request& request);
   void refuse_and_leave(const Response& refusal);
   void respond(const Response& response);
-  // The response to the current request: that of `say`, or a description of the defect if it throws.
+  // Returns the result of `build`, or an internal error response if it throws.
   template <class Say>
   [[nodiscard]] static Response said(Say say);
-  // Sends what the socket accepts. True if all is sent, and another request may follow.
+  // Writes as much as the socket accepts. Returns true if everything was sent and another request may follow.
   [[nodiscard]] bool flush();
 
   Shared& shared_;
@@ -95,14 +95,14 @@ class Connection {
   net::Event writable_;
   Stage stage_ = Stage::closed;
   std::uint64_t deadline_ms_ = 0;
-  Place place_;             // in `may_go`
-  bool has_ended_ = false;  // the client will send no more
-  bool is_deaf_ = false;    // whatever it still sends is ignored
+  Place place_;             // key in `evictable`
+  bool has_ended_ = false;  // the client has sent EOF
+  bool is_deaf_ = false;    // further input is discarded
 
   RequestReader reader_;
   std::size_t charged_ = 0;
   std::uint64_t requests_ = 0;
-  // Of the current request.
+  // State of the current request.
   RouteLabels labels_;
   std::uint64_t begun_us_ = 0;
   std::string version_ = "HTTP/1.1";
@@ -113,7 +113,7 @@ class Connection {
   std::string out_;
   std::size_t sent_ = 0;
   std::size_t unsent_charged_ = 0;
-  std::size_t left_behind_ = 0;  // bytes that came after the last answer
+  std::size_t left_behind_ = 0;  // bytes discarded after the last request
 };
 
 }  // namespace vow::http

@@ -8,8 +8,8 @@
 namespace vow::http {
 namespace {
 
-// A page may load nothing but this node's files, and may turn no text into markup. Of other members it may ask only
-// whether they live, so that it can move there.
+// Returns the Content-Security-Policy: only this node's files, no string-to-markup conversion, and access to
+// other members only for the liveness probe used in failover.
 std::string policy_with(const machine::Members& members) {
   std::string policy =
       "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action "

@@ -1,4 +1,4 @@
-// What monitoring asks for, in plain text.
+// Plain-text monitoring endpoints.
 #include <algorithm>
 #include <optional>
 
@@ -15,7 +15,7 @@ using services::Coordinator;
 using services::Metric;
 
 Response silent_loop() {
-  return plain(503, fmt::format("the node's loop did not answer within {} ms\n", loop_patience.count()));
+  return plain(503, fmt::format("the event loop did not respond within {} ms\n", loop_patience.count()));
 }
 
 }  // namespace
@@ -45,13 +45,13 @@ Answer readyz(const RequestContext& context) {
 }
 
 Answer metrics(const RequestContext& context) {
-  // The server's own figures are most valuable while the loop does not answer.
+  // The server's own metrics matter most while the loop is unresponsive.
   const auto show = [&options = context.options, own = context.own_metrics](std::vector<Metric> shown,
                                                                             bool loop_answers) {
     const std::vector<Metric> of_process = options.process_metrics();
     shown.insert(shown.end(), of_process.begin(), of_process.end());
     shown.push_back({.name = "vow_loop_answers",
-                     .help = "1 if the node's loop answered this request in time.",
+                     .help = "1 if the event loop responded to this scrape in time.",
                      .labels = {},
                      .value = loop_answers ? 1.0 : 0.0});
     Response response = plain(200, metrics_text(shown) + own());

@@ -16,7 +16,7 @@
 namespace vow::http {
 namespace {
 
-// Splits at each `separator`; an empty text has one empty part.
+// An empty string yields one empty part.
 std::vector<std::string_view> split(std::string_view text, char separator) {
   std::vector<std::string_view> parts;
   for (;;) {
@@ -27,14 +27,13 @@ std::vector<std::string_view> split(std::string_view text, char separator) {
   }
 }
 
-// Throws the library's exception if a '%' is not followed by two hexadecimal digits.
+// Throws Poco::Exception on invalid percent-encoding.
 std::string decoded(std::string_view text, bool plus_is_space) {
   std::string out;
   Poco::URI::decode(std::string(text), out, plus_is_space);
   return out;
 }
 
-// The status of HTTP that belongs to a problem.
 int status_of(wire::ProblemCode::type code) {
   switch (code) {
     case wire::ProblemCode::ask_leader:
@@ -104,7 +103,7 @@ bool is_plain_address(std::string_view address) {
 
 Result<Target, std::string> parse_target(std::string_view target) {
   if (target.empty() || target.front() != '/') {
-    return Failure{fmt::format("the request's target {} is not a path that begins with /", quoted(target))};
+    return Failure{fmt::format("request target {} must start with /", quoted(target))};
   }
   Target parsed;
   const auto question = target.find('?');
@@ -121,7 +120,7 @@ Result<Target, std::string> parse_target(std::string_view target) {
                                 has_value ? decoded(parameter.substr(equals + 1), true) : "");
     }
   } catch (const Poco::Exception&) {
-    return Failure{fmt::format("the request's target {} holds a % that no two hexadecimal digits follow",
+    return Failure{fmt::format("request target {} has invalid percent-encoding",
                                quoted(target))};
   }
   return parsed;

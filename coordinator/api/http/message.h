@@ -1,4 +1,4 @@
-// A request as it was read and a response as it will be written: plain values, without sockets.
+// HTTP request and response values, independent of sockets.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +15,8 @@ namespace vow::http {
 
 struct Request {
   std::string method;
-  std::string target;  // the path with its query, as sent
-  std::string host;    // headers of these names
+  std::string target;  // path and query, undecoded
+  std::string host;    // Host header
   std::string origin;
   std::string member{};  // Vow-Member
   std::string body;
@@ -26,23 +26,23 @@ struct Response {
   int status = 200;
   std::string type = "application/json";
   std::string body;
-  std::string allow{};              // of 405: which methods there are
-  std::uint32_t retry_after_s = 0;  // 0: not said
-  std::string policy{};             // of a page: its Content-Security-Policy
+  std::string allow{};              // Allow header of a 405
+  std::uint32_t retry_after_s = 0;  // 0 omits the header
+  std::string policy{};             // Content-Security-Policy header
 };
 
 [[nodiscard]] Response plain(int status, std::string text);
-// The response as it is sent. `stays`: another request may follow in this connection.
+// Serializes a response.
 [[nodiscard]] std::string to_text(const Response& response, const std::string& version, bool stays,
                                   bool head_only);
-// The status is the one that belongs to the problem's code, unless `status` gives a special one of HTTP's.
+// Builds an error response. The status is derived from the error code unless `status` is nonzero.
 [[nodiscard]] Response refuse(const wire::Problem& problem, int status = 0);
 [[nodiscard]] Response refuse(services::Problem::Code code, std::string why, int status = 0);
 
-// Whether it is a host with its port and nothing else, so that it can stand in a URL or a header as it is.
+// Returns true if `address` contains only host and port characters, so it is safe in a URL or header.
 [[nodiscard]] bool is_plain_address(std::string_view address);
 
-// A target's path, cut at each '/' and decoded, and its query.
+// Decoded path segments and query parameters.
 struct Target {
   std::vector<std::string> segments;
   std::vector<std::pair<std::string, std::string>> query;

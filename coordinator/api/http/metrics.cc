@@ -52,7 +52,7 @@ Metric figure(Metric::Kind kind, std::string name, std::string help, double valu
 }  // namespace
 
 std::string metrics_text(const std::vector<Metric>& metrics) {
-  // There is one family for each name, in the order in which the names first occur.
+  // Group by name, in order of first occurrence.
   std::vector<prometheus::MetricFamily> families;
   std::map<std::string, std::size_t> places;
   for (const Metric& metric : metrics) {
@@ -69,12 +69,12 @@ struct Figures::Families {
   prometheus::Registry registry;
   prometheus::Family<prometheus::Counter>& requests = prometheus::BuildCounter()
                                                           .Name("vow_http_requests_total")
-                                                          .Help("HTTP requests answered.")
+                                                          .Help("HTTP requests completed.")
                                                           .Register(registry);
   prometheus::Family<prometheus::Histogram>& seconds =
       prometheus::BuildHistogram()
           .Name("vow_http_request_duration_seconds")
-          .Help("From a request's last byte to its response's first, what it was asked to wait included.")
+          .Help("Time from the end of a request to the start of its response, including long-poll waits.")
           .Register(registry);
 };
 
@@ -96,14 +96,14 @@ std::string Figures::text(const Counts& counts) const {
   using Type = Metric::Kind;
   const auto number = [](auto value) { return static_cast<double>(value); };
   const std::string dropped = "vow_http_connections_dropped_total";
-  const std::string dropped_help = "Connections that were turned away or cut off.";
+  const std::string dropped_help = "Connections rejected or closed by the server.";
   const std::vector<Metric> metrics{
       figure(Type::gauge, "vow_http_connections", "Open connections.", number(counts.open)),
-      figure(Type::gauge, "vow_http_requests_in_progress", "Requests that wait for an answer.",
+      figure(Type::gauge, "vow_http_requests_in_progress", "Requests waiting for a response.",
              number(counts.in_progress)),
-      figure(Type::counter, dropped, dropped_help, number(counts.too_many), {{"why", "too_many"}}),
-      figure(Type::counter, dropped, dropped_help, number(counts.slow), {{"why", "slow"}}),
-      figure(Type::counter, dropped, dropped_help, number(counts.crowded), {{"why", "crowded"}}),
+      figure(Type::counter, dropped, dropped_help, number(counts.too_many), {{"reason", "too_many"}}),
+      figure(Type::counter, dropped, dropped_help, number(counts.slow), {{"reason", "slow"}}),
+      figure(Type::counter, dropped, dropped_help, number(counts.crowded), {{"reason", "crowded"}}),
   };
   std::ostringstream own;
   prometheus::TextSerializer().Serialize(own, families_->registry.Collect());

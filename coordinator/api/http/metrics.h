@@ -1,4 +1,4 @@
-// Figures for monitoring, in Prometheus' text format. Labels have few values: never a transaction's id.
+// Metrics in the Prometheus text format. Labels must have low cardinality: never use a transaction ID.
 #pragma once
 
 #include <cstddef>
@@ -12,24 +12,24 @@
 
 namespace vow::http {
 
-// What the coordinator measures.
+// Serializes the coordinator's metrics.
 [[nodiscard]] std::string metrics_text(const std::vector<services::Metric>& metrics);
 
-// Of connections, and why they were turned away or cut off.
+// Connection statistics.
 struct Counts {
   std::size_t open = 0;
-  std::size_t in_progress = 0;  // of them, those that wait for an answer
+  std::size_t in_progress = 0;  // open connections waiting for a response
   std::uint64_t too_many = 0;
   std::uint64_t slow = 0;
-  std::uint64_t crowded = 0;  // made room for others
+  std::uint64_t crowded = 0;  // evicted to admit new connections
 };
 
-// What the server measures of itself.
+// Metrics of the HTTP server itself.
 class Figures {
  public:
   Figures();
   ~Figures();
-  // `route` is a pattern of the table, never a path.
+  // `route` must be a route pattern, never a concrete path.
   void answered(std::string_view method, std::string_view route, int status, double seconds);
   [[nodiscard]] std::string text(const Counts& counts) const;
 

@@ -15,10 +15,10 @@ Result<std::shared_ptr<Relay>, std::string> Relay::of(const RequestContext& cont
   if (request.member.empty()) return std::shared_ptr<Relay>();
   if (request.member != "leader" && !api::is_node(request.member))
     return Failure{
-        fmt::format("Vow-Member: expected a node's id or \"leader\", got {}", vow::quoted(request.member))};
+        fmt::format("Vow-Member: expected a node ID or \"leader\", got {}", vow::quoted(request.member))};
   if (method.role != "operator" || context.options.to_members == nullptr)
     return Failure{
-        std::string("Vow-Member: only the calls of operators are passed on; ask that member directly")};
+        std::string("Vow-Member: only operator calls are forwarded; call that member directly")};
   const auto relay = std::make_shared<Relay>();
   relay->sender_ = context.options.to_members;
   relay->member_ = request.member;
@@ -28,7 +28,7 @@ Result<std::shared_ptr<Relay>, std::string> Relay::of(const RequestContext& cont
                      .body = request.body,
                      .timeout = wait,
                      .response_bytes_max = 8u << 20,
-                     // Those who only look leave room for those who act.
+                     // Reserve capacity for admin actions.
                      .at_once_max = method.verb == "GET" ? 128u : 160u};
   return relay;
 }
@@ -43,8 +43,8 @@ bool Relay::pass_on(const services::Coordinator& from, const std::function<void(
   if (known == members.end() || !is_plain_address(known->second.http) ||
       (own != members.end() && own->second.http == known->second.http)) {
     response =
-        refuse(Code::not_ready, fmt::format("this node knows no HTTP address of node {}: each member needs "
-                                            "an http.advertise at which the others reach it",
+        refuse(Code::not_ready, fmt::format("no usable HTTP address for node {}: set http.advertise "
+                                            "to an address that the other members can reach",
                                             to_string(to)));
     done();
     return true;
@@ -61,11 +61,11 @@ void Relay::take(Result<Sender::Received, std::string> received) {
   if (!received) {
     const bool only_reads = request_.method == "GET";
     response = refuse(only_reads ? Code::not_ready : Code::unknown,
-                      fmt::format("the member did not answer{}: {}",
-                                  only_reads ? "" : ", and may or may not have done it", received.error()));
+                      fmt::format("the member did not respond{}: {}",
+                                  only_reads ? "" : ", and the request may have taken effect", received.error()));
   } else if (received->body.empty()) {
     response = refuse(Code::invalid,
-                      "the member's answer is too long to be passed on: ask for less, or ask it directly");
+                      "the response is too large to forward; lower the limit or call the member directly");
   } else {
     response = {.status = received->status, .body = std::move(received->body)};
   }

@@ -1,5 +1,5 @@
-// A call that names another member in the header Vow-Member, by its id or as "leader", is passed on to it. So a
-// browser that reaches one node, through a tunnel or a container's port, can ask all of them.
+// Forwards a call to the member named in its Vow-Member header (a node ID or "leader"), so that a browser can
+// query all nodes through a single tunnel or container port.
 #pragma once
 
 #include <optional>
@@ -11,13 +11,13 @@ namespace vow::http {
 
 class Relay : public std::enable_shared_from_this<Relay> {
  public:
-  // Null: the request names no member. The error is a sentence.
+  // Returns null if the request names no member, or an error if the header is invalid.
   static Result<std::shared_ptr<Relay>, std::string> of(const RequestContext& context,
                                                         std::chrono::milliseconds wait);
-  // Called on the loop. False: this node is meant, or knows of no leader, and answers by itself.
+  // Runs on the loop. Returns false if this node should respond itself: it is the target or knows no leader.
   bool pass_on(const services::Coordinator& from, const std::function<void()>& done);
 
-  std::optional<Response> response;  // once it was passed on and `done` was called
+  std::optional<Response> response;  // set before `done` is called for a forwarded request
 
  private:
   void take(Result<Sender::Received, std::string> received);

@@ -22,7 +22,7 @@ constexpr std::size_t head_bytes_max = 64u << 10;
 constexpr int headers_max = 100;
 constexpr std::size_t chunk_line_max = 256;
 
-// Whether this may be a header's name. Other programs differ in how they read names like "Content-Length ".
+// Returns true for a valid header name. Parsers disagree on names such as "Content-Length ".
 bool is_token(std::string_view name) {
   const auto is_allowed = [](unsigned char c) {
     return (std::isalnum(c) != 0 && c < 0x80) ||
@@ -31,8 +31,8 @@ bool is_token(std::string_view name) {
   return !name.empty() && std::all_of(name.begin(), name.end(), is_allowed);
 }
 
-// Whether each line ends as it should, and is a header for other programs too. The library is lenient, and it
-// decodes encoded words (=?...), which nobody else does.
+// Returns true if every line ends in CRLF and is unambiguously a header. POCO is lenient and, unlike other
+// parsers, decodes encoded words (=?...).
 bool is_plain(std::string_view head) {
   bool is_first = true;
   while (!head.empty()) {
@@ -49,20 +49,19 @@ bool is_plain(std::string_view head) {
   return true;
 }
 
-// What is wrong with a request's head, if it could make this server and a proxy in front of it disagree about
-// where the request ends.
+// Returns an error if this server and a proxy could disagree on where the request ends (request smuggling).
 std::optional<std::string> objection(const Poco::Net::HTTPRequest& head) {
   if (head.getVersion() != "HTTP/1.1" && head.getVersion() != "HTTP/1.0")
     return "expected HTTP/1.1 or HTTP/1.0";
   std::size_t lengths = 0;
   std::size_t encodings = 0;
   for (const auto& [name, value] : head) {
-    if (!is_token(name)) return fmt::format("expected a header's name, got {}", quoted(name));
+    if (!is_token(name)) return fmt::format("expected a header name, got {}", quoted(name));
     lengths += Poco::icompare(name, "Content-Length") == 0 ? 1 : 0;
     encodings += Poco::icompare(name, "Transfer-Encoding") == 0 ? 1 : 0;
   }
-  if (lengths > 1) return "header Content-Length: expected it once, got it several times";
-  if (encodings > 1) return "header Transfer-Encoding: expected it once, got it several times";
+  if (lengths > 1) return "header Content-Length: specified more than once";
+  if (encodings > 1) return "header Transfer-Encoding: specified more than once";
   if (lengths == 1 && encodings == 1) return "expected Content-Length or Transfer-Encoding, got both";
   if (head.has("Transfer-Encoding") && Poco::icompare(head.get("Transfer-Encoding"), "chunked") != 0)
     return "header Transfer-Encoding: expected chunked, got " + quoted(head.get("Transfer-Encoding"));
@@ -79,7 +78,7 @@ Incoming RequestReader::refuse_as(int status, std::string why) const {
 
 Incoming RequestReader::too_large() const {
   return refuse_as(413,
-                   fmt::format("a request's body may have {} bytes, and this one has more", body_bytes_max_));
+                   fmt::format("the request body exceeds the limit of {} bytes", body_bytes_max_));
 }
 
 std::optional<Incoming> RequestReader::next() {
@@ -117,7 +116,7 @@ std::optional<Incoming> RequestReader::read_head() {
   }
   constexpr std::string_view mark = "\r\n\r\n";
   const std::size_t end = kept_.find(mark, looked_at_);
-  const std::string not_http = "this is not HTTP/1.1, or a header is too long";
+  const std::string not_http = "malformed HTTP request or header too long";
   if (std::min(end, kept_.size()) > head_bytes_max) return refuse_as(400, not_http);
   if (end == std::string::npos) {
     looked_at_ = kept_.size() - std::min(kept_.size(), mark.size() - 1);
@@ -126,7 +125,7 @@ std::optional<Incoming> RequestReader::read_head() {
   Poco::Net::HTTPRequest head;
   head.setFieldLimit(headers_max);
   const std::string text = kept_.substr(0, end + mark.size());
-  if (!is_plain(text)) return refuse_as(400, "a line of the request's head is no header");
+  if (!is_plain(text)) return refuse_as(400, "malformed header line");
   try {
     std::istringstream in(text);
     head.read(in);
@@ -151,7 +150,7 @@ std::optional<Incoming> RequestReader::read_head() {
 }
 
 std::optional<Incoming> RequestReader::read_chunks() {
-  const auto malformed = [this] { return refuse_as(400, "the body's chunks cannot be told apart"); };
+  const auto malformed = [this] { return refuse_as(400, "malformed chunked encoding"); };
   std::size_t at = 0;
   const auto wait = [&] {
     kept_.erase(0, at);
@@ -168,12 +167,12 @@ std::optional<Incoming> RequestReader::read_chunks() {
     if (size > body_bytes_max_ || body_.size() + size > body_bytes_max_) return too_large();
     const std::size_t begin = end + 2;
     if (kept_.size() < begin + size + 2) return wait();
-    if (kept_.compare(begin + size, 2, "\r\n") != 0) return malformed();  // trailers, too: nobody sends them
+    if (kept_.compare(begin + size, 2, "\r\n") != 0) return malformed();  // also rejects trailers
     body_.append(kept_, begin, size);
     at = begin + size + 2;
     if (size > 0) continue;
     kept_.erase(0, at);
-    // No further request is read: a proxy in front may see the end of this one elsewhere.
+    // Close afterwards: a proxy might frame this request differently.
     head_->stays = false;
     return whole();
   }
@@ -181,8 +180,8 @@ std::optional<Incoming> RequestReader::read_chunks() {
 
 std::optional<Incoming> RequestReader::at_end() {
   if (!has_begun()) return std::nullopt;
-  if (!head_) return refuse_as(400, "the request ended before its head did");
-  if (head_->is_in_chunks) return refuse_as(400, "the body ended within its chunks");
+  if (!head_) return refuse_as(400, "unexpected end of the request headers");
+  if (head_->is_in_chunks) return refuse_as(400, "unexpected end of the chunked body");
   return refuse_as(400, fmt::format("the body ended after {} bytes, but Content-Length is {}", kept_.size(),
                                     head_->length.value_or(0)));
 }

@@ -1,5 +1,5 @@
-// Cuts what a client sends into requests, and says what is wrong with anything else. Memory is allocated only
-// for bytes that have arrived: a body's declared length is compared with the limit, and nothing more.
+// Incremental HTTP request parser. Allocates memory only for received bytes; a declared body length is only
+// compared with the limit.
 #pragma once
 
 #include <cstddef>
@@ -11,12 +11,12 @@
 
 namespace vow::http {
 
-// A complete request, or the refusal of one that can never become complete.
+// A complete request, or the error response for a malformed one.
 struct Incoming {
   std::optional<Request> request;
   Response refusal;
   std::string version = "HTTP/1.1";
-  bool may_stay = false;  // another one may follow in the same connection
+  bool may_stay = false;  // another request may follow on the connection
 };
 
 class RequestReader {
@@ -24,15 +24,15 @@ class RequestReader {
   explicit RequestReader(std::size_t body_bytes_max) : body_bytes_max_(body_bytes_max) {}
 
   void feed(std::string_view arrived) { kept_ += arrived; }
-  // The next request, if it is complete. After a refusal, the rest of the stream cannot be used.
+  // Returns the next complete request, if any. After an error the stream is unusable.
   [[nodiscard]] std::optional<Incoming> next();
-  // The client will send no more. Says what is wrong with the incomplete rest; none if there is no rest.
+  // Handles EOF. Returns an error if a request is incomplete.
   [[nodiscard]] std::optional<Incoming> at_end();
 
-  // A part of the next request has arrived.
+  // Returns true if part of the next request has arrived.
   [[nodiscard]] bool has_begun() const { return has_skipped_ || head_ || !kept_.empty(); }
   [[nodiscard]] std::size_t kept() const { return kept_.capacity() + body_.capacity(); }
-  // True once for each request whose client waits for `100 Continue` before it sends the body.
+  // Returns true once per request whose client waits for `100 Continue`.
   [[nodiscard]] bool wants_continue();
 
  private:
@@ -53,10 +53,10 @@ class RequestReader {
 
   const std::size_t body_bytes_max_;
   std::string kept_;
-  bool has_skipped_ = false;   // an empty line before it
-  std::size_t looked_at_ = 0;  // how much of a head was searched for its end, in vain
+  bool has_skipped_ = false;   // a leading empty line was skipped
+  std::size_t looked_at_ = 0;  // bytes already searched for the end of the head
   std::optional<Head> head_;
-  std::string body_;  // of a request in chunks, so far
+  std::string body_;  // chunked body received so far
 };
 
 }  // namespace vow::http

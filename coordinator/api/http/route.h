@@ -1,4 +1,4 @@
-// What the server answers to: the calls of the interface that HTTP offers, and the paths for monitoring.
+// Route handlers: API calls, monitoring endpoints and the console.
 #pragma once
 
 #include <chrono>
@@ -15,38 +15,38 @@
 
 namespace vow::http {
 
-// Why a request gets no answer from the loop.
+// Reason why the loop did not complete a request.
 enum class NoAnswer : std::uint8_t { late, stopping };
 
-// A response that is made once the loop has done its part. Both functions are called on the server's thread.
+// A response that depends on the loop. Both callbacks run on the server thread.
 struct DeferredResponse {
   std::chrono::milliseconds patience{0};
-  std::function<Response()> answer;             // once the loop has done its part
-  std::function<Response(NoAnswer)> otherwise;  // if it has not; it may still be working on it
+  std::function<Response()> answer;             // called when the loop has finished
+  std::function<Response(NoAnswer)> otherwise;  // called otherwise; the loop may still be working
 };
 using Answer = std::variant<Response, DeferredResponse>;
 
-// The values of a pattern's {names}, and those of the query.
+// Path and query parameters.
 using Parameters = std::vector<std::pair<std::string, std::string>>;
 
-// What a route's function is given to answer one request.
+// Input of a route handler.
 struct RequestContext {
   const Options& options;
   services::Loop& loop;
   const Request& request;
-  const api::Entry* call;  // if the route is one of the interface
+  const api::Entry* call;  // null unless the route is an API call
   Parameters parameters;
-  // For the loop to call, once, when its part is done.
+  // Must be called once, on the loop, when its work is finished.
   std::function<void()> done;
-  // The server's own figures as Prometheus' text, for /metrics.
+  // Returns the server's own metrics in Prometheus text format.
   std::function<std::string()> own_metrics;
 };
 
-// A loop that takes longer to answer is not healthy.
+// A loop that takes longer to respond is unhealthy.
 inline constexpr std::chrono::milliseconds loop_patience{1000};
 
-// Calls `look(coordinator)` on the loop. `show` makes the response from its result; `unseen` makes it if the
-// loop does not answer.
+// Runs `query(coordinator)` on the loop and passes the result to `render`. Uses `fallback` if the loop does
+// not respond.
 template <class Look, class Show>
 Answer look_at(const RequestContext& context, Look look, Show show, std::function<Response()> unseen) {
   using Seen = decltype(look(std::declval<services::Coordinator&>()));
@@ -69,7 +69,7 @@ Answer metrics(const RequestContext& context);
 // console.cc
 Answer console_page(const RequestContext& context);
 Answer console_file(const RequestContext& context);
-// calls.cc: any call of the interface.
+// calls.cc: handles any API call.
 Answer carry_out(const RequestContext& context);
 
 }  // namespace vow::http

@@ -30,7 +30,7 @@ std::vector<Route> all_routes() {
   return all;
 }
 
-// The values of the pattern's {names}; none if the path does not match it.
+// Returns the path parameters, or nullopt if the path does not match.
 std::optional<Parameters> match(std::string_view pattern, const std::vector<std::string>& segments) {
   Parameters captured;
   for (const std::string& segment : segments) {
@@ -45,8 +45,7 @@ std::optional<Parameters> match(std::string_view pattern, const std::vector<std:
   return pattern.empty() ? std::optional(std::move(captured)) : std::nullopt;
 }
 
-// Browsers say from whose page a request comes. Pages of other sites must not be able to change anything on
-// this node through its operator's browser.
+// CSRF protection: pages from other origins must not modify anything through an operator's browser.
 bool is_from_elsewhere(const Request& request) {
   const bool changes = request.method != "GET" && request.method != "HEAD";
   return changes && !request.origin.empty() && request.origin != "http://" + request.host;
@@ -56,12 +55,12 @@ Response refuse_path(const Request& request, const std::set<std::string_view>& a
   const std::string path = request.target.substr(0, request.target.find('?'));
   if (allowed.empty()) {
     return refuse(Code::not_found,
-                  fmt::format("there is nothing at {}; /v1/openapi.json lists all there is", quoted(path)));
+                  fmt::format("unknown path {}; see /v1/openapi.json", quoted(path)));
   }
   const std::string verbs = fmt::format("{}", fmt::join(allowed, ", "));
   Response response =
       refuse(Code::invalid,
-             fmt::format("{} does not take {}, only {}", quoted(path), quoted(request.method), verbs), 405);
+             fmt::format("{} does not support {}; allowed methods: {}", quoted(path), quoted(request.method), verbs), 405);
   response.allow = verbs;
   return response;
 }
@@ -72,7 +71,7 @@ Answer Router::answer(const Request& request, std::function<void()> done, RouteL
   auto target = parse_target(request.target);
   if (!target.ok()) return refuse(Code::invalid, target.error());
   if (is_from_elsewhere(request)) {
-    return refuse(Code::invalid, fmt::format("requests that change something are not taken from pages of {}",
+    return refuse(Code::invalid, fmt::format("cross-origin write from {} is not allowed",
                                              quoted(request.origin)));
   }
   static const std::vector<Route> routes = all_routes();
@@ -81,7 +80,7 @@ Answer Router::answer(const Request& request, std::function<void()> done, RouteL
     auto parameters = match(route.pattern, target->segments);
     if (!parameters) continue;
     allowed.insert(route.verb);
-    // Whatever answers GET also answers HEAD.
+    // HEAD is served by the GET handler.
     if (route.verb != (request.method == "HEAD" ? "GET" : request.method)) continue;
     as = {route.verb, route.pattern};
     parameters->insert(parameters->end(), target->query.begin(), target->query.end());
@@ -89,7 +88,7 @@ Answer Router::answer(const Request& request, std::function<void()> done, RouteL
       return route.answer({options_, loop_, request, route.call, *std::move(parameters), std::move(done),
                            [this] { return figures_.text(counts_); }});
     } catch (const std::exception& defect) {
-      return refuse(Code::unknown, fmt::format("a defect of Vow, please report it: {} at {} {}",
+      return refuse(Code::unknown, fmt::format("internal error, please report it: {} at {} {}",
                                                defect.what(), as.verb, as.pattern));
     }
   }

@@ -1,4 +1,4 @@
-// Finds what answers a request, and calls it. It knows no sockets.
+// Dispatches requests to route handlers, independent of sockets.
 #pragma once
 
 #include <functional>
@@ -9,7 +9,7 @@
 
 namespace vow::http {
 
-// The labels under which a request is counted. They are never its path: there are too many different ones.
+// Metric labels of a request. They never contain the path, whose cardinality is unbounded.
 struct RouteLabels {
   std::string_view verb = "other";
   std::string_view pattern = "other";
@@ -20,7 +20,7 @@ class Router {
   Router(const Options& options, services::Loop& loop, const Counts& counts)
       : options_(options), loop_(loop), counts_(counts) {}
 
-  // Never throws. `done` is for the loop to call, on its thread.
+  // Never throws. The loop calls `done` on its own thread.
   [[nodiscard]] Answer answer(const Request& request, std::function<void()> done, RouteLabels& as);
   void count(const RouteLabels& as, int status, double seconds) {
     figures_.answered(as.verb, as.pattern, status, seconds);

@@ -17,10 +17,10 @@
 namespace vow::http {
 namespace {
 
-constexpr int accepts_max = 64;  // within one turn
+constexpr int accepts_max = 64;  // per loop iteration
 constexpr std::uint64_t accept_again_ms = 100;
 constexpr std::uint64_t between_lines_ms = 10'000;
-// How long responses may take to be sent when the server ends.
+// Time allowed for sending responses during shutdown.
 constexpr std::uint64_t farewell_ms = 1'000;
 
 std::uint64_t look_every_ms(const Options& options) {
@@ -29,7 +29,7 @@ std::uint64_t look_every_ms(const Options& options) {
   return std::clamp<std::uint64_t>(shortest / 4, 10, 100);
 }
 
-// Here the loop reports the requests that it is done with. It may still do so when the server is gone.
+// Queue of requests completed by the loop. It may outlive the server.
 class CompletionQueue {
  public:
   explicit CompletionQueue(const net::EventBase& base) : wake_(std::make_unique<net::Wake>(base, [] {})) {}
@@ -45,7 +45,7 @@ class CompletionQueue {
     is_ending_ = true;
     wake_->wake();
   }
-  // False: the server is to end.
+  // Returns false if the server must stop.
   [[nodiscard]] bool take(std::vector<Completion>& completions) {
     const std::lock_guard lock(mutex_);
     completions.swap(taken_);
@@ -60,12 +60,12 @@ class CompletionQueue {
   std::mutex mutex_;  // guards what follows
   std::vector<Completion> taken_;
   bool is_ending_ = false;
-  std::unique_ptr<net::Wake> wake_;  // until the server has ended
+  std::unique_ptr<net::Wake> wake_;  // null after close()
 };
 
 }  // namespace
 
-// What exists while the server runs.
+// State of a started server.
 class Server::Running {
  public:
   Running(const Options& options, services::Loop& loop, net::Socket socket)
@@ -132,8 +132,8 @@ class Server::Running {
       }
       if (errno == EAGAIN) return;
       if (errno == EINTR || errno == ECONNABORTED || errno == EPROTO) continue;
-      // No descriptors or memory are left: asking again at once would only spin.
-      turn_away("no more files can be opened");
+      // Out of descriptors or memory: retrying immediately would spin.
+      turn_away("out of file descriptors or memory");
       acceptable_.disable();
       accept_again_.enable_after(accept_again_ms);
       return;
@@ -144,17 +144,17 @@ class Server::Running {
     const bool has_file = accepted.get() < options_.descriptors_max;
     if (!has_file || counts_.open >= options_.connections_max) {
       if (shared_.may_go.empty()) {
-        return turn_away(has_file ? "all others wait for an answer"
-                                  : "too many files are open: raise the limit (LimitNOFILE, ulimit -n)");
+        return turn_away(has_file ? "connection limit reached and none can be evicted"
+                                  : "too many open files: raise the limit (LimitNOFILE, ulimit -n)");
       }
       shared_.may_go.begin()->second->make_room();
       forget_closed();
     }
     if (!has_file) {
-      // The last descriptors are kept for the node itself, so this connection takes the one that was freed.
+      // The highest descriptors are reserved for the node, so move this connection to the one just freed.
       accepted = net::Socket(::fcntl(accepted.get(), F_DUPFD_CLOEXEC, 0));
       if (!accepted.is_open() || accepted.get() >= options_.descriptors_max)
-        return turn_away("too many files are open");
+        return turn_away("too many open files");
     }
     net::set_connection_options(accepted);
     const std::uint64_t number = ++accepted_;
@@ -166,7 +166,7 @@ class Server::Running {
     const std::uint64_t now_ms = net::steady_ms();
     if (now_ms < say_again_at_ms_) return;
     say_again_at_ms_ = now_ms + between_lines_ms;
-    options_.log(fmt::format("HTTP connections are turned away, {} so far: {}", counts_.too_many, why));
+    options_.log(fmt::format("rejecting HTTP connections ({} so far): {}", counts_.too_many, why));
   }
 
   void look_at_clock() {
@@ -201,7 +201,7 @@ Result<std::uint16_t, std::string> Server::start() {
   auto socket = net::listen_at(options_.address, options_.port);
   if (!socket) {
     return Failure{
-        fmt::format("HTTP cannot listen at {}:{}: {}", options_.address, options_.port, socket.error())};
+        fmt::format("cannot listen for HTTP on {}:{}: {}", options_.address, options_.port, socket.error())};
   }
   const std::uint16_t port = net::port_of(*socket);
   running_ = std::make_unique<Running>(options_, loop_, std::move(*socket));

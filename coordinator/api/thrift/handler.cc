@@ -16,7 +16,7 @@ namespace protocol = apache::thrift::protocol;
 
 namespace {
 
-// If more sessions poll over one connection, the earliest are not reported as cut off, but expire as usual.
+// Beyond this limit, a connection's oldest sessions are not reported as disconnected and expire normally.
 constexpr std::size_t sessions_of_a_connection_max = 16;
 
 std::uint64_t number_of_connection(const CallId& id) {
@@ -24,7 +24,7 @@ std::uint64_t number_of_connection(const CallId& id) {
          (id.generation & 0xffff'ffff);
 }
 
-// Has the read() that MessageReader calls.
+// Adapter that provides the read() required by MessageReader.
 struct Incoming {
   const api::Entry& entry;
   std::shared_ptr<api::Call> call;
@@ -35,7 +35,7 @@ using Called = std::shared_ptr<api::Call>;
 
 }  // namespace
 
-// What only one I/O thread touches.
+// State owned by one I/O thread.
 struct Handler::PerIo {
   explicit PerIo(const net::MessageLimits& limits) : reader(limits) {}
   net::MessageReader reader;
@@ -58,13 +58,13 @@ struct Handler::PerIo {
   }
 };
 
-// What the loop still needs when the handler is gone.
+// State that the loop may use after the handler is destroyed.
 struct Handler::Shared {
   std::function<void(const std::string&)> on_operator_act;
   std::vector<std::unique_ptr<PerIo>> per_io;
-  std::vector<std::vector<Called>> answered;  // by I/O thread, since the loop's last turn; the loop's alone
+  std::vector<std::vector<Called>> answered;  // per I/O thread, for this iteration; loop only
   std::atomic<std::size_t> waiting{0};
-  // Set before the first call. The loop reads it only to send answers, so always later.
+  // Set before the first call, and therefore before the loop reads it.
   std::vector<std::shared_ptr<net::Io>> ios;
 
   void answer(std::size_t io, const Called& call) {
@@ -96,7 +96,7 @@ Handler::Handler(const HandlerOptions& options, services::Loop& loop, std::size_
 Handler::~Handler() = default;
 
 void Handler::attached(const std::vector<std::shared_ptr<net::Io>>& ios) {
-  VOW_CHECK(ios.size() <= shared_->per_io.size(), "made for {} I/O threads, used with {}",
+  VOW_CHECK(ios.size() <= shared_->per_io.size(), "handler created for {} I/O threads but used with {}",
             shared_->per_io.size(), ios.size());
   shared_->ios = ios;
 }
@@ -104,8 +104,8 @@ void Handler::attached(const std::vector<std::shared_ptr<net::Io>>& ios) {
 std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
   PerIo& own = *shared_->per_io[id.io];
   const auto head = own.reader.begin(message);
-  if (!head) return "it is no message of Thrift's binary protocol";
-  if (head->type != protocol::T_CALL) return "it is no call";
+  if (!head) return "not a Thrift binary protocol message";
+  if (head->type != protocol::T_CALL) return "the message is not a call";
   id.seqid = head->seqid;
   const auto entry = api::all_calls().find(head->name);
   if (entry == api::all_calls().end()) {
@@ -113,7 +113,7 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
       using apache::thrift::TApplicationException;
       const std::string name(head->name.substr(0, 64));
       const TApplicationException unknown(TApplicationException::UNKNOWN_METHOD,
-                                          fmt::format("this coordinator knows no call '{}'", name));
+                                          fmt::format("unknown method '{}'", name));
       own.writer.write(*out, protocol::T_EXCEPTION, name, id.seqid, unknown);
       io.end_answer(id);
     }
@@ -125,7 +125,7 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
   Called& call = incoming.call;
   call->id = id;
   if (!options_.takes_operator_acts && !call->act.empty() && !call->is_answered()) {
-    call->refuse(wire::ProblemCode::invalid, "operators act by HTTP, or here if client.operators is set");
+    call->refuse(wire::ProblemCode::invalid, "admin actions over Thrift require client.allow_admin; use HTTP");
   }
   if (call->is_answered()) {
     own.answer(io, call);
@@ -140,12 +140,12 @@ void Handler::closed(net::Io& io, const CallId& connection) {
   PerIo& own = *shared_->per_io[io.index()];
   const auto sessions = own.polled.extract(connection.connection);
   if (sessions.empty()) return;
-  end_of_burst(io);  // polls that came before must reach the loop before this
+  end_of_burst(io);  // earlier polls must reach the loop first
   const auto cut_off = [all = sessions.mapped(), over = number_of_connection(connection)](auto& coordinator) {
     if (!coordinator.is_leading()) return;
     for (const txn::SessionNumber session : all) coordinator.sessions().cut_off(session, over);
   };
-  (void)loop_.post(cut_off);  // if the loop accepts no more, the sessions expire as usual
+  (void)loop_.post(cut_off);  // if the queue is full, the sessions expire normally
 }
 
 void Handler::end_of_burst(net::Io& io) {
@@ -156,8 +156,8 @@ void Handler::end_of_burst(net::Io& io) {
   const std::size_t count = burst->size();
   const bool room =
       shared_->waiting.fetch_add(count, std::memory_order_relaxed) + count <= options_.waiting_max;
-  // The loop keeps `shared` alive for as long as it runs, so a plain pointer is enough. The callback below is
-  // so small that it needs no allocation.
+  // The loop keeps `shared` alive, so a raw pointer is safe. It also keeps the callback below small enough to
+  // avoid an allocation.
   const auto task = [shared = shared_.get(), burst](services::Coordinator& coordinator) {
     for (const Called& each : *burst) {
       each->carry_out(coordinator, [shared, call = each.get()] {
@@ -169,7 +169,7 @@ void Handler::end_of_burst(net::Io& io) {
   shared_->waiting.fetch_sub(count, std::memory_order_relaxed);
   for (const Called& each : *burst) {
     each->refuse(wire::ProblemCode::overloaded,
-                 "too much waits for this coordinator already: try again later");
+                 "too many pending requests; retry later");
     own.answer(io, each);
   }
 }

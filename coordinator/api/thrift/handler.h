@@ -1,14 +1,13 @@
-// The clients' service on top of a coordinator.
+// Serves the client API over Thrift.
 //
-//   I/O thread   reads the calls of a burst, within their limits     (coordinator/api/calls)
-//   loop         carries the whole burst out, as one task
-//   loop         at the end of its turn hands back what is answered: one task for each I/O thread, hence at
-//                most one wake-up
-//   I/O thread   writes the answers
+//    I/O thread   decodes and validates a burst of calls (coordinator/api/calls)
+//    loop         executes the whole burst as one task
+//    loop         at the end of the iteration, returns the completed calls in one task per I/O thread
+//    I/O thread   writes the responses
 //
-// If the loop takes no more work, each call of the burst is answered `overloaded`. Calls that are answered
-// later (poll, commit, rollback) may outlive their connection and this object; their answers are then
-// dropped. When a connection closes, the coordinator is told that sessions which polled over it are cut off.
+// If the loop's queue is full, every call in the burst fails with `overloaded`. Deferred calls (poll, commit,
+// rollback) may outlive their connection and this object; their responses are then dropped. When a connection
+// closes, the sessions that polled over it are reported as disconnected.
 #pragma once
 
 #include <functional>
@@ -24,17 +23,17 @@ namespace vow::rpc {
 
 struct HandlerOptions {
   net::MessageLimits limits{};
-  // How many calls the loop may have unanswered, long polls included. Others are answered `overloaded`.
+  // Maximum number of pending calls, including long polls. Further calls fail with `overloaded`.
   std::size_t waiting_max = 200'000;
-  // Whether operators may also make changes here, and not only look. If not, they make changes by HTTP only.
+  // Allows admin actions over Thrift. If false, they are accepted only over HTTP.
   bool takes_operator_acts = false;
-  // Called on an I/O thread with each act of an operator and its result, for the log.
+  // Audit log: called on an I/O thread with each admin action and its result.
   std::function<void(const std::string&)> on_operator_act = [](const std::string&) {};
 };
 
 class Handler final : public net::Service {
  public:
-  // Create it before the loop starts. It serves a single server, which has at most `io_threads` threads. The
+  // Must be created before the loop starts. Serves a single server with at most `io_threads` threads. The
   // loop must outlive the server.
   Handler(const HandlerOptions& options, services::Loop& loop, std::size_t io_threads);
   ~Handler() override;

@@ -88,7 +88,7 @@ Client::HttpRequest Client::encode(const api::Method& method, const std::string&
   const json::Object default_values = parse_json(defaults);
   JsonObject body = json_object();
   std::string query;
-  for (const api::Field& field : method.takes) {
+  for (const api::Field& field : method.request_fields) {
     const std::string key(field.name);
     if (!values->has(key)) continue;
     const json::Value value = values->get(key);
@@ -96,7 +96,7 @@ Client::HttpRequest Client::encode(const api::Method& method, const std::string&
         default_values->has(key) && json::print(value) == json::print(default_values->get(key));
     if (const std::size_t at = request.target.find("{" + key + "}"); at != std::string::npos)
       request.target.replace(at, key.size() + 2, url_encoded(value.toString()));
-    else if (is_default && !field.is_needed)
+    else if (is_default && !field.is_required)
       continue;
     else if (request.method == "GET")
       query += fmt::format("{}{}={}", query.empty() ? '?' : '&', key, url_encoded(value.toString()));

@@ -1,4 +1,4 @@
-// Thrift and HTTP differ in bytes and in nothing else, and the interface file says what the code says.
+// Checks that Thrift and HTTP behave identically, and that the IDL agrees with the code.
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
@@ -27,7 +27,7 @@ void expect_the_same_words(const std::map<int, const char*>& words) {
   for (const auto& [number, word] : words) EXPECT_EQ(name(static_cast<Own>(number)), word);
 }
 
-TEST(Interface, HasTheWordsOfTheCoordinator) {
+TEST(Interface, EnumNamesMatchInternalTypes) {
   expect_the_same_words<txn::Verdict>(wire::_Verdict_VALUES_TO_NAMES);
   expect_the_same_words<txn::Reason>(wire::_Reason_VALUES_TO_NAMES);
   expect_the_same_words<txn::Action>(wire::_Action_VALUES_TO_NAMES);
@@ -40,13 +40,13 @@ TEST(Interface, HasTheWordsOfTheCoordinator) {
   }
 }
 
-// What passes the limits is converted without another check.
-TEST(Interface, HasTheLimitsOfTheCoordinator) {
+// Validated values are converted without further checks.
+TEST(Interface, LimitsMatchInternalTypes) {
   const std::map<std::string_view, std::uint64_t> largest{{"nonce", txn::nonce_max},
                                                           {"session", txn::session_number_max},
                                                           {"resource", txn::resource_name_size_max}};
   for (const auto& [name, entry] : all_calls()) {
-    for (const Field& field : entry.method.takes) {
+    for (const Field& field : entry.method.request_fields) {
       if (!largest.contains(field.name)) continue;
       EXPECT_EQ(field.max, largest.at(field.name)) << name << ": " << field.name;
     }
@@ -56,14 +56,14 @@ TEST(Interface, HasTheLimitsOfTheCoordinator) {
   EXPECT_EQ(fields_of(wire::Commit())[3].count, sagas::sagas_of_transaction_max);
 }
 
-// After a wanted change, VOW_REWRITE_DOCS=1 writes the page again.
-TEST(Interface, IsDescribedInDocs) {
+// After an intended change, run with VOW_REWRITE_DOCS=1 to regenerate the file.
+TEST(Interface, OpenApiDocumentIsCurrent) {
   const std::string path = "docs/openapi.json";
   if (std::getenv("VOW_REWRITE_DOCS") != nullptr) std::ofstream(path) << openapi;
   std::stringstream page;
   page << std::ifstream(path).rdbuf();
   EXPECT_TRUE(page.str() == openapi)
-      << "docs/openapi.json is out of date: VOW_REWRITE_DOCS=1 writes it again";
+      << "docs/openapi.json is out of date; regenerate it with VOW_REWRITE_DOCS=1";
 }
 
 std::string came_of(const std::shared_ptr<Call>& call, bool on_leader = true) {
@@ -73,7 +73,7 @@ std::string came_of(const std::shared_ptr<Call>& call, bool on_leader = true) {
   if (!is_done) call->carry_out(coordinator, [&] { is_done = true; });
   EXPECT_TRUE(is_done);
   if (const auto problem = call->problem()) {
-    // What was got is shown as it was sent.
+    // Drop the quoted value, whose form depends on the protocol.
     return problem->why.substr(0, problem->why.find(", got"));
   }
   return call->answer_as_json();
@@ -94,7 +94,7 @@ std::string by_json(const char* name, const Request& request, bool on_leader = t
   return came_of(all_calls().at(name).from_json(*json::parse_object(to_json(request))), on_leader);
 }
 
-// Values that are good, at a limit, and beyond it.
+// Generates valid, boundary and out-of-range values.
 class Values {
  public:
   std::string text(std::initializer_list<const char*> all) {
@@ -113,7 +113,7 @@ class Values {
   Random random_{20'261'217};
 };
 
-TEST(Calls, ComeToTheSameBothWays) {
+TEST(Calls, ThriftAndJsonGiveSameResults) {
   Values some;
   std::map<std::string, int> came;
   const auto compare = [&](const std::string& thrift, const std::string& json) {
@@ -170,11 +170,11 @@ TEST(Calls, ComeToTheSameBothWays) {
     force.why = some.text({"disk lost", "", "x"});
     compare(by_thrift<wire::Coordinator_force_args>("force", force), by_json("force", force));
   }
-  EXPECT_GT(came.size(), 12u) << "good and bad of many kinds";
+  EXPECT_GT(came.size(), 12u) << "too few distinct results";
 }
 
-// Thrift itself gives a missing field a value, and says nothing.
-TEST(Calls, ByThriftMustSayWhetherABranchCommitted) {
+// Thrift silently default-initializes a missing field.
+TEST(Calls, RejectMissingRequiredThriftField) {
   struct Forgetful : wire::Force {
     std::uint32_t write(apache::thrift::protocol::TProtocol* to) const {
       to->writeStructBegin("Force");
@@ -197,25 +197,25 @@ TEST(Calls, ByThriftMustSayWhetherABranchCommitted) {
   EXPECT_EQ(came_of(all_calls().at("force").from_thrift(bytes)), "committed: expected true or false");
 }
 
-TEST(Calls, RefuseACommitOfAStepWhoseBranchIsNoStep) {
+TEST(Calls, RejectStepCommitWithOrdinaryBranch) {
   wire::Commit commit;
   commit.xid = commit.step.xid = to_string(FakeCoordinator::some_xid());
   commit.step.branch = "a";
   commit.__isset.step = true;
   EXPECT_EQ(by_thrift<wire::Coordinator_commit_args>("commit", commit),
-            "step.branch: expected the branch of a step's command");
+            "step.branch: expected the branch from a step command");
 }
 
-TEST(Calls, OnAFollowerAreRejectedIfLeaderOnly) {
+TEST(Calls, FollowerRejectsLeaderOnlyCalls) {
   wire::OfLease lease;
   lease.lease = 1;
   EXPECT_EQ(by_thrift<wire::Coordinator_close_lease_args>("close_lease", lease, false), "not the leader");
   EXPECT_EQ(by_json("close_lease", lease, false), "not the leader");
   EXPECT_EQ(by_json("close_lease", lease, true), "{}");
-  EXPECT_THAT(by_json("list_sessions", wire::Nothing(), false), ::testing::HasSubstr(R"("leading":false)"));
+  EXPECT_THAT(by_json("list_sessions", wire::Done(), false), ::testing::HasSubstr(R"("is_leader":false)"));
 }
 
-TEST(Calls, OnAFollowerIgnoreReportsAndTheClosingOfSessions) {
+TEST(Calls, FollowerIgnoresReportsAndSessionClose) {
   FakeCoordinator follower;
   follower.leading = false;
   follower.on_close_session = [](auto) { ADD_FAILURE() << "a follower has no sessions"; };
@@ -254,7 +254,7 @@ TEST(StepKeys, AreEncodedAsABranchAndANonce) {
   }
 }
 
-TEST(StepKeys, AreNotDecodedFromValuesThatNoCommandHas) {
+TEST(StepKeys, RejectMalformedEncodings) {
   for (const char* branch : {"a", "-02_1", "-258_1", "-2_65537", "-2_1x"})
     EXPECT_FALSE(reported_key(branch, 4).is_step()) << branch;
   const std::int64_t large = (std::int64_t{1} << 34) + 4;

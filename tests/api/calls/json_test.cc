@@ -21,7 +21,7 @@ std::string mistake_in(const std::string& text) {
   return mistake.text();
 }
 
-TEST(Json, HasStructsWithinListsWithinStructs) {
+TEST(Json, RoundTripsNestedStructs) {
   wire::TransactionShown shown;
   shown.xid = "x";
   shown.branches.resize(2);
@@ -32,7 +32,7 @@ TEST(Json, HasStructsWithinListsWithinStructs) {
   EXPECT_EQ(read<wire::Transactions>(to_json(all)), all);
 }
 
-TEST(Json, LeavesOutWhatIsOptionalAndNotSet) {
+TEST(Json, OmitsUnsetOptionalFields) {
   wire::Member member;
   member.node = "1";
   EXPECT_EQ(to_json(member), R"({"node":"1","role":"","peer":"","client":"","http":"","name":""})");
@@ -41,7 +41,7 @@ TEST(Json, LeavesOutWhatIsOptionalAndNotSet) {
             R"({"node":"1","role":"","peer":"","client":"","http":"","active":true,"name":""})");
 }
 
-TEST(Json, HasNumbersThatMayExceedWhatOthersCanReadAsText) {
+TEST(Json, EncodesLargeNumbersAsStrings) {
   wire::Enlistment enlistment;
   enlistment.session = 5;
   enlistment.enlistment = -1;
@@ -51,26 +51,26 @@ TEST(Json, HasNumbersThatMayExceedWhatOthersCanReadAsText) {
   EXPECT_EQ(read<wire::Enlistment>(json), enlistment);
 }
 
-TEST(Json, OfWordsThatAreNotKnownIsTheirNumber) {
+TEST(Json, EncodesUnknownEnumeratorAsNumber) {
   wire::Answer answer;
   answer.reason = static_cast<wire::Reason::type>(63);
   EXPECT_EQ(to_json(answer), R"({"verdict":"unknown","reason":63,"unfinished":0})");
 }
 
-TEST(Json, SaysWhereInARequestAMistakeIs) {
+TEST(Json, ErrorsIncludeFieldPath) {
   const auto with = [](const std::string& serves) {
-    return mistake_in<wire::OpenSession>(R"({"process":"p","serves":)" + serves + "}");
+    return mistake_in<wire::OpenSession>(R"({"process":"p","resources":)" + serves + "}");
   };
   EXPECT_EQ(with(R"([{"resource":"a"}])"), "");
-  EXPECT_EQ(with("5"), "serves: expected a list of at most 10000 elements, got 5");
-  EXPECT_EQ(with(R"([{"resource":"a"},null])"), "serves[1]: expected an object, got null");
+  EXPECT_EQ(with("5"), "resources: expected a list of at most 10000 elements, got 5");
+  EXPECT_EQ(with(R"([{"resource":"a"},null])"), "resources[1]: expected an object, got null");
   EXPECT_EQ(with(R"([{"resource":"a","weight":0}])"),
-            "serves[0].weight: expected a whole number from 1 to 1000000, got 0");
+            "resources[0].weight: expected an integer from 1 to 1000000, got 0");
   EXPECT_EQ(with(R"([{"resource":"a","weight":4294967297}])"),
-            "serves[0].weight: expected a whole number from 1 to 1000000, got 4294967297");
+            "resources[0].weight: expected an integer from 1 to 1000000, got 4294967297");
 }
 
-TEST(Json, HasLimitsForAListAndOthersForItsElements) {
+TEST(Json, ValidatesListElements) {
   const auto with = [](const std::string& steps) {
     return mistake_in<wire::OpenSession>(R"({"process":"p","steps":)" + steps + "}");
   };

@@ -1,3 +1,3 @@
-# For `./dev console-test`, which has the browser.
+# Used by `./dev console-test`.
 vow_test_program(console_service SOURCES service.cc DEPENDS sdk_postgres postgres_server txn)
 add_dependencies(console_service vow)

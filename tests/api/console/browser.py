@@ -1,4 +1,4 @@
-"""Chromium, as a person uses it."""
+"""Drives Chromium through Selenium."""
 
 import base64
 import json
@@ -9,10 +9,10 @@ from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException, WebDriverException
 from selenium.webdriver.chrome.service import Service
 
-from cell import until
+from cluster import until
 
-PICTURES = pathlib.Path("build/console")
-AXE = PICTURES / "package/axe.min.js"
+SCREENSHOTS = pathlib.Path("build/console")
+AXE = SCREENSHOTS / "package/axe.min.js"
 
 
 class Browser:
@@ -21,7 +21,7 @@ class Browser:
         options.binary_location = shutil.which("chromium")
         flags = "headless disable-gpu disable-quic no-first-run disable-background-networking disable-component-update"
         flags += " disable-sync disable-dev-shm-usage no-proxy-server hide-scrollbars"
-        # Its sandbox works neither for root nor in a container. It is shown only our own pages, on the loopback.
+        # The sandbox does not work as root or in a container. Only Vow's own pages are loaded, over loopback.
         for flag in flags.split() + ["no-sandbox"]:
             options.add_argument("--" + flag)
         options.add_argument("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
@@ -41,72 +41,74 @@ class Browser:
     def open(self, node, view=""):
         self.driver.get(f"http://{node.http}/#/{view}")
 
-    def text(self, of="body"):
+    def text(self, selector="body"):
         try:
-            return self.run("return [...document.querySelectorAll(arguments[0])].map((it) => it.innerText).join()", of)
-        except WebDriverException:  # the page is moving
+            return self.run(
+                "return [...document.querySelectorAll(arguments[0])].map((it) => it.innerText).join()", selector
+            )
+        except WebDriverException:  # the page is navigating
             return ""
 
-    def sees(self, *texts, of="body"):
+    def expect_text(self, *texts, selector="body"):
         def has_all():
-            shown = self.text(of)
-            return all(each in shown for each in texts)
+            displayed = self.text(selector)
+            return all(item in displayed for item in texts)
 
-        until(has_all, lambda: f"not all of {texts} is in {of}:\n{self.text()}")
+        until(has_all, lambda: f"expected {texts} in {selector}:\n{self.text()}")
 
     def click(self, text, beside=None):
         within = f"//*[self::article or self::tr][contains(., '{beside}')]" if beside else ""
 
         def clicked():
             try:
-                for each in self.driver.find_elements(
+                for item in self.driver.find_elements(
                     "xpath", f"{within}//*[self::a or self::button or self::summary][starts-with(., '{text}')]"
                 ):
-                    each.click()
+                    item.click()
                     return True
             except StaleElementReferenceException:
                 return False
 
-        until(clicked, lambda: f"there is no {text} to click:\n{self.text()}")
+        until(clicked, lambda: f"no clickable element {text}:\n{self.text()}")
 
     def type(self, **fields):
         for name, text in fields.items():
-            field = until(lambda: self.driver.find_elements("name", name), lambda: f"there is no field {name}")[0]
+            field = until(lambda: self.driver.find_elements("name", name), lambda: f"no field named {name}")[0]
             field.clear()
             field.send_keys(text)
 
-    def act(self, title, why="a test", beside=None):
+    def run_action(self, title, reason="a test", beside=None):
         self.click(title, beside)
-        self.type(who="ada", why=why + "\n")
-        self.sees("It is done.", of="dialog")
+        self.type(operator_name="ada", reason=reason + "\n")
+        self.expect_text("Action completed.", selector="dialog")
         self.click("Close")
 
     def inspect(self, name):
-        """Takes pictures of the page, wide and narrow, light and dark. It must fit, and axe-core must find nothing."""
+        """Takes wide, narrow, light and dark screenshots. Fails on horizontal overflow or axe-core violations."""
         if not self.run("return !!window.axe"):
             self.run(AXE.read_text())
         for width, scheme in (390, "light"), (390, "dark"), (1280, "dark"), (1280, "light"):
             self.emulate(width, scheme)
             needed, height = self.run("return [document.documentElement.scrollWidth, document.body.scrollHeight]")
             self.emulate(width, scheme, max(min(height, 2000), 600))
-            picture = self.driver.execute_cdp_cmd("Page.captureScreenshot", {})["data"]
-            (PICTURES / f"{name}-{width}-{scheme}.png").write_bytes(base64.b64decode(picture))
+            screenshot = self.driver.execute_cdp_cmd("Page.captureScreenshot", {})["data"]
+            (SCREENSHOTS / f"{name}-{width}-{scheme}.png").write_bytes(base64.b64decode(screenshot))
             assert needed <= width, f"{name} needs {needed} pixels of {width}"
             if (width, scheme) in ((390, "dark"), (1280, "light")):
                 found = self.run("return axe.run({ resultTypes: ['violations'] }).then((all) => all.violations)")
                 assert not found, [
-                    (each["id"], each["nodes"][0]["html"], each["nodes"][0]["failureSummary"]) for each in found
+                    (item["id"], item["nodes"][0]["html"], item["nodes"][0]["failureSummary"]) for item in found
                 ]
 
     def requests(self):
-        """The addresses that were asked since the last call."""
-        events = (json.loads(each["message"])["message"] for each in self.driver.get_log("performance"))
-        return [each["params"]["request"]["url"] for each in events if each["method"] == "Network.requestWillBeSent"]
+        """Returns the URLs requested since the last call."""
+        events = (json.loads(item["message"])["message"] for item in self.driver.get_log("performance"))
+        return [item["params"]["request"]["url"] for item in events if item["method"] == "Network.requestWillBeSent"]
 
     def errors(self):
-        """Exceptions, and whatever the content policy has forbidden, since the last call."""
+        """Returns the exceptions and Content-Security-Policy violations since the last call."""
         return [
-            it["message"]
-            for it in self.driver.get_log("browser")
-            if it["level"] == "SEVERE" and it["source"] != "network"
+            item["message"]
+            for item in self.driver.get_log("browser")
+            if item["level"] == "SEVERE" and item["source"] != "network"
         ]

@@ -1,4 +1,4 @@
-"""Real nodes and services on the loopback, and ways to harm them."""
+"""Real nodes and services on loopback, with fault injection."""
 
 import contextlib
 import http.server
@@ -18,10 +18,10 @@ SERVICE = "build/release/tests/api/console/console_service"
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-def until(holds, otherwise, seconds=60):
+def until(condition, describe_failure, seconds=60):
     end = time.monotonic() + seconds
-    while not (result := holds()):
-        assert time.monotonic() < end, otherwise()
+    while not (result := condition()):
+        assert time.monotonic() < end, describe_failure()
         time.sleep(0.05)
     return result
 
@@ -34,9 +34,9 @@ def in_background(work, *arguments):
     threading.Thread(target=quietly, daemon=True).start()
 
 
-def start(*words, **how):
-    """The process ends with this one."""
-    return subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *words], text=True, **how)
+def start(*args, **options):
+    """Starts a process that is killed when this one exits."""
+    return subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *args], text=True, **options)
 
 
 def address_of(bound):
@@ -44,7 +44,7 @@ def address_of(bound):
 
 
 class SlowNetwork:
-    """Stands before a port, and delays what arrives there."""
+    """TCP proxy that delays incoming data."""
 
     def __init__(self, to):
         self.delay = 0
@@ -57,8 +57,8 @@ class SlowNetwork:
 
     def join(self, near, to):
         with near, socket.create_connection(to) as far:
-            for each in near, far:
-                each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for item in near, far:
+                item.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             chunks = queue.Queue()
             in_background(self.read, near, lambda chunk: chunks.put((time.monotonic(), chunk)))
             in_background(
@@ -69,31 +69,31 @@ class SlowNetwork:
                 far.sendall(arrived[1])
 
     @staticmethod
-    def read(source, pass_on):
+    def read(source, forward):
         try:
             while chunk := source.recv(1 << 20):
-                pass_on(chunk)
+                forward(chunk)
         finally:
-            pass_on(b"")
+            forward(b"")
 
 
 class Node:
-    def __init__(self, folder):
-        # A socket that is bound and does not listen keeps a port for a server that starts again.
+    def __init__(self, directory):
+        # A bound socket that does not listen reserves the port across restarts.
         self.held = [socket.socket() for _ in range(3)]
-        for each in self.held:
-            each.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            each.bind(("127.0.0.1", 0))
+        for item in self.held:
+            item.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            item.bind(("127.0.0.1", 0))
         self.client, self.peer, self.http = map(address_of, self.held)
         self.network = SlowNetwork(self.held[1].getsockname())
         self.settings = {
-            "node.data": folder,
+            "node.data": directory,
             "client.listen": self.client,
             "peer.listen": self.peer,
             "peer.advertise": address_of(self.network.listener),
             "http.listen": self.http,
-            "sagas.http_hosts": "127.0.0.1",
-            "raft.election_ticks": "30",  # the browser shares the processors
+            "sagas.allowed_hosts": "127.0.0.1",
+            "raft.election_ticks": "30",  # the browser competes for CPU
             "log.level": "error",
         }
 
@@ -104,15 +104,15 @@ class Node:
         self.process.kill()
         self.process.wait()
 
-    def ask(self, path, body=None, headers={}):
-        """The answer or the problem; empty if the node does not answer."""
+    def request(self, path, body=None, headers={}):
+        """Returns the response or error body, or an empty dict if the node does not respond."""
         data = None if body is None else json.dumps(body, ensure_ascii=False).encode()
         try:
             return json.load(
                 HTTP.open(urllib.request.Request(f"http://{self.http}/v1/{path}", data, headers), timeout=30)
             )
-        except urllib.error.HTTPError as refusal:
-            return json.load(refusal)
+        except urllib.error.HTTPError as error:
+            return json.load(error)
         except OSError:
             return {}
 
@@ -120,24 +120,24 @@ class Node:
 class Service:
     """See service.cc."""
 
-    def __init__(self, cell, name, *words):
-        coordinators = ",".join(each.client for each in cell.nodes)
+    def __init__(self, cluster, name, *args):
+        coordinators = ",".join(item.client for item in cluster.nodes)
         environment = {**os.environ, "VOW_PROCESS": name, "VOW_ENDPOINTS": coordinators}
-        with open(f"{cell.folder}/{name}.log", "a") as self.log:
+        with open(f"{cluster.directory}/{name}.log", "a") as self.log:
             self.process = start(
-                SERVICE, *words, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log
+                SERVICE, *args, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log
             )
-        cell.callback(self.process.communicate)
+        cluster.callback(self.process.communicate)
 
     def do(self, line):
         print(line, file=self.process.stdin, flush=True)
-        answer = self.process.stdout.readline().strip()
-        assert answer, open(self.log.name).read()
-        return answer
+        response = self.process.stdout.readline().strip()
+        assert response, open(self.log.name).read()
+        return response
 
 
 class Steps(http.server.BaseHTTPRequestHandler):
-    """Does the steps of sagas. Those whose paths are in `failing` fail with that text."""
+    """HTTP server for saga steps. `failing` maps paths to the error that they return."""
 
     failing = {}
 
@@ -153,58 +153,60 @@ class Steps(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Cell(contextlib.ExitStack):
+class Cluster(contextlib.ExitStack):
     def __init__(self):
         super().__init__()
-        self.folder = self.enter_context(tempfile.TemporaryDirectory(prefix="vow-console-"))
-        self.nodes = [Node(f"{self.folder}/{nth}") for nth in range(3)]
-        for each in self.nodes:
-            each.settings["cluster.initial"] = ",".join(node.settings["peer.advertise"] for node in self.nodes)
-            each.start()
-            self.callback(each.kill)
+        self.directory = self.enter_context(tempfile.TemporaryDirectory(prefix="vow-console-"))
+        self.nodes = [Node(f"{self.directory}/{index}") for index in range(3)]
+        for item in self.nodes:
+            item.settings["cluster.initial"] = ",".join(node.settings["peer.advertise"] for node in self.nodes)
+            item.start()
+            self.callback(item.kill)
         self.steps = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Steps)
         in_background(self.steps.serve_forever)
         self.await_all()
 
     def await_all(self):
-        def knows_all(node):
-            cluster = node.ask("cluster")
-            return cluster.get("leader") and all(each["http"] for each in cluster["members"])
+        def has_joined(node):
+            info = node.request("cluster")
+            return info.get("leader") and all(item["http"] for item in info["members"])
 
-        until(lambda: all(map(knows_all, self.nodes)), lambda: "the nodes do not find each other")
+        until(lambda: all(map(has_joined, self.nodes)), lambda: "the cluster did not form")
 
     def leader(self):
-        return until(lambda: [it for it in self.nodes if it.ask("cluster").get("leading")], lambda: "nobody leads")[0]
+        return until(
+            lambda: [item for item in self.nodes if item.request("cluster").get("is_leader")], lambda: "no leader"
+        )[0]
 
     def followers(self):
         leader = self.leader()
-        return [each for each in self.nodes if each is not leader]
+        return [item for item in self.nodes if item is not leader]
 
-    def ask(self, path, body=None):
-        answer = self.leader().ask(path, body)
-        assert "code" not in answer and answer.get("verdict") != "invalid", answer
-        return answer
+    def request(self, path, body=None):
+        response = self.leader().request(path, body)
+        assert "code" not in response and response.get("verdict") != "invalid", response
+        return response
 
     def begin(self, resource=None):
-        xid = self.ask("transactions", {"timeout_s": 600})["xid"]
+        xid = self.request("transactions", {"timeout_s": 600})["xid"]
         if resource:
-            self.ask(
+            self.request(
                 f"transactions/{xid}/votes", {"branch": "a", "nonce": 1, "resource": resource, "ballot": "prepared"}
             )
         return xid
 
     def start_saga(self, name, steps, input={}):
         at = f"POST http://{address_of(self.steps.socket)}"
-        retry = {"max_attempts": 1000, "first_pause": "500ms", "longest_pause": "4s"}
-        steps = [{"name": each, "call": f"{at}/{each}", "compensate": f"{at}/undo", "retry": retry} for each in steps]
+        retry = {"max_attempts": 1000, "initial_backoff": "500ms", "max_backoff": "4s"}
+        steps = [{"name": item, "call": f"{at}/{item}", "compensate": f"{at}/undo", "retry": retry} for item in steps]
         xid = self.begin()
         saga = {"name": name, "steps": steps, "input": input}
-        self.ask(f"transactions/{xid}/commit", {"preparations": [], "sagas": [{"saga": saga}]})
+        self.request(f"transactions/{xid}/commit", {"preparations": [], "sagas": [{"saga": saga}]})
         return xid
 
     def lease(self, process):
-        """Returns a function that asks for a lock."""
-        lease = self.ask("leases", {"process": process, "ttl_ms": 600000})["lease"]
-        return lambda number, name, **more: self.ask(
+        """Opens a lease and returns a function that requests a lock under it."""
+        lease = self.request("leases", {"process": process, "ttl_ms": 600000})["lease"]
+        return lambda number, name, **more: self.request(
             f"leases/{lease}/locks/{number}", {"name": name, "wait_ms": 0, **more}
         )

@@ -1,4 +1,4 @@
-"""What the console promises, in a real browser before three real nodes. `./dev console-test` runs it."""
+"""Browser tests of the console against a three-node cluster. Run them with `./dev console-test`."""
 
 import json
 import os
@@ -11,7 +11,7 @@ import time
 import unittest
 
 from browser import Browser
-from cell import SERVICE, VOW, Cell, Service, Steps, start, until
+from cluster import SERVICE, VOW, Cluster, Service, Steps, start, until
 
 
 def setUpModule():
@@ -20,102 +20,108 @@ def setUpModule():
     unittest.addModuleCleanup(page.driver.quit)
 
 
-class WithCell(unittest.TestCase):
-    """The page is open at a node that does not lead."""
+class ClusterTestCase(unittest.TestCase):
+    """Opens the console on a follower."""
 
     @classmethod
     def setUpClass(cls):
-        cls.cell = cls.enterClassContext(Cell())
+        cls.cluster = cls.enterClassContext(Cluster())
 
     def setUp(self):
         page.requests()
-        self.node = self.cell.followers()[0]
+        self.node = self.cluster.followers()[0]
         page.open(self.node)
-        page.sees("leader in term")
+        page.expect_text("leader in term")
 
     def tearDown(self):
         page.driver.get("about:blank")
         self.assertEqual(page.errors(), [])
-        inside = tuple(f"http://{each.http}/" for each in self.cell.nodes)
-        self.assertEqual([each for each in page.requests() if not each.startswith(inside)], [])
+        origins = tuple(f"http://{item.http}/" for item in self.cluster.nodes)
+        self.assertEqual([item for item in page.requests() if not item.startswith(origins)], [])
 
-    def heals(self):
-        page.click("Now")
-        page.sees("All is well.")
+    def expect_recovery(self):
+        page.click("Overview")
+        page.expect_text("No problems found.")
 
     def run_in_shell(self, command):
         path = f"{os.path.dirname(VOW)}:{os.environ['PATH']}"
         subprocess.run(
-            ["bash", "-c", command], env={"PATH": path}, cwd=self.cell.folder, check=True, stdout=subprocess.DEVNULL
+            ["bash", "-c", command],
+            env={"PATH": path},
+            cwd=self.cluster.directory,
+            check=True,
+            stdout=subprocess.DEVNULL,
         )
 
 
-class Faults(WithCell):
-    """Each has its own sentence on the first page, without a reload, and its details are one click away."""
+class Faults(ClusterTestCase):
+    """Each fault appears on the overview without a reload and links to its details."""
 
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.shop = Service(cls.cell, "shop")
+        cls.shop = Service(cls.cluster, "shop")
         cls.bank_database = cls.shop.do("database bank")
         cls.start_bank()
         cls.shop.do("customers calm")
 
     @classmethod
     def start_bank(cls):
-        cls.bank = Service(cls.cell, "payments", cls.bank_database)
+        cls.bank = Service(cls.cluster, "payments", cls.bank_database)
 
     def purchase(self, when_prepared=lambda: None):
         xid, context = self.shop.do("begin 70").split(" ", 1)
-        answer = self.bank.do("70 " + context)
+        response = self.bank.do("70 " + context)
         when_prepared()
-        self.shop.do("commit " + answer)
+        self.shop.do("commit " + response)
         return xid
 
-    def test_database_refuses(self):
-        def shut_out():
+    def test_database_rejects_connections(self):
+        def block_connections():
             self.shop.do("sql ALTER DATABASE bank ALLOW_CONNECTIONS false")
             self.shop.do("sql SELECT pg_terminate_backend(pid, 9000) FROM pg_stat_activity WHERE datname = 'bank'")
 
-        xid = self.purchase(shut_out)
-        page.sees("bank-db is failing to finish transactions: 1 branch has waited", "not currently accepting connections")
+        xid = self.purchase(block_connections)
+        page.expect_text(
+            "bank-db is failing to finish transactions: 1 branch has waited", "not currently accepting connections"
+        )
         page.click("Participants")
-        page.sees("bank-db", "failing", of="tbody tr:first-child")
+        page.expect_text("bank-db", "failing", selector="tbody tr:first-child")
         page.inspect("participants")
-        page.click("Now")
-        page.click("The oldest transaction", beside="bank-db")
-        page.sees(
+        page.click("Overview")
+        page.click("Oldest transaction", beside="bank-db")
+        page.expect_text(
             xid,
             "Transaction purchase",
-            "It is committed.",
-            "committing fails",
+            "Committed.",
+            "committing, failing",
             "the next retry is in",
             "not currently accepting",
         )
         page.inspect("transaction-failing")
         self.run_in_shell(page.text(".action:first-child code"))
         page.click("Retry now")
-        page.type(who="ada", why="the database is back")
+        page.type(operator_name="ada", reason="the database is back")
         page.inspect("action")
-        page.type(why="the database is back\n")
-        page.sees("It is done.")
+        page.type(reason="the database is back\n")
+        page.expect_text("Action completed.")
         page.click("Close")
         self.shop.do("sql ALTER DATABASE bank ALLOW_CONNECTIONS true")
-        self.cell.leader().ask(f"transactions/{xid}/retry", {"who": "ada", "why": "it is back"})
-        self.heals()
+        self.cluster.leader().request(f"transactions/{xid}/retry", {"operator_name": "ada", "reason": "it is back"})
+        self.expect_recovery()
 
     def test_hot_row(self):
         self.shop.do("customers crossed")
-        until(lambda: self.cell.ask("status")["deadlocks"], lambda: "there was no deadlock")
+        until(lambda: self.cluster.request("status")["deadlocks"], lambda: "there was no deadlock")
         self.shop.do("customers hot")
-        first, second = self.cell.lease("settlement-1"), self.cell.lease("settlement-2")
+        first, second = self.cluster.lease("settlement-1"), self.cluster.lease("settlement-2")
         first(1, "ledger", note="the nightly settlement")
         second(1, "export")
         second(2, "ledger", holding=[1])
         self.assertEqual(first(2, "export", holding=[1])["state"], "deadlock")
-        page.sees("transactions are waiting for the row of item with id = 42 in stock-db.")
-        page.click("Who waits where")
-        page.sees(
+        page.expect_text("transactions are waiting for the row of item with id = 42 in stock-db.")
+        page.click("Lock waits")
+        page.expect_text(
             "stock-db\tthe row of item with id = 42",
             "the nightly settlement",
             "\tdatabases\t",
@@ -123,91 +129,93 @@ class Faults(WithCell):
         )
         page.inspect("locks")
         self.shop.do("customers calm")
-        page.act("Release", why="it hangs", beside="export")
-        page.sees("revoked ada: it hangs")
-        self.heals()
+        page.run_action("Revoke", reason="it hangs", beside="export")
+        page.expect_text("revoked ada: it hangs")
+        self.expect_recovery()
 
     def test_node_lags(self):
-        slow = self.cell.followers()[1]
+        slow = self.cluster.followers()[1]
         slow.network.delay = 3
-        page.sees(f"Node {slow.http} is lagging", "entries behind\t")
+        page.expect_text(f"Node {slow.http} is lagging", "entries behind\t")
         slow.network.delay = 0
-        self.heals()
+        self.expect_recovery()
 
-    def test_nothing_is_wrong(self):
+    def test_healthy_cluster(self):
         xid = self.purchase()
-        page.sees("All is well.")
+        page.expect_text("No problems found.")
         until(lambda: re.match("[1-9][0-9,]* commits", page.text(".lead")), page.text)
         self.assertEqual(
             subprocess.run([VOW, "status", "--endpoints", self.node.http], stdout=subprocess.DEVNULL).returncode, 0
         )
-        page.inspect("now-well")
+        page.inspect("overview-healthy")
         page.click("Transactions")
-        page.click("Ended")
-        page.sees("purchase\tcommitted", "Before ")
+        page.click("History")
+        page.expect_text("purchase\tcommitted", "Before ")
         page.inspect("history")
         page.type(name="purchase\n")
-        page.sees("Before ", of="a[href*='?ended=1&name=purchase&until_ms=']")
+        page.expect_text("Before ", selector="a[href*='?ended=1&name=purchase&until_ms=']")
         page.type(id=xid + "\n")
-        page.sees("Transaction purchase committed", "until it voted", "prepared", "committing, until it confirmed")
+        page.expect_text("Transaction purchase committed", "before vote", "prepared", "committing, confirmed")
         page.inspect("transaction")
 
     def test_participant_is_down_and_step_fails(self):
         Steps.failing["/print-label"] = "the printer has no paper"
-        saga = self.cell.start_saga("delivery", ["reserve-courier", "pack", "print-label", "send-mail"])
+        saga = self.cluster.start_saga("delivery", ["reserve-courier", "pack", "print-label", "send-mail"])
         xid = self.purchase(self.bank.process.kill)
-        sentences = (
+        messages = (
             "No process serves bank-db: 1 branch has waited",
             "Start payments",
             "Step print-label of delivery has failed",
             "has no paper",
         )
-        page.sees(*sentences)
-        page.inspect("now")
+        page.expect_text(*messages)
+        page.inspect("overview")
         status = subprocess.run([VOW, "status", "--endpoints", self.node.http], capture_output=True, text=True)
-        self.assertEqual((status.returncode, [each for each in sentences if each not in status.stdout]), (2, []))
+        self.assertEqual((status.returncode, [item for item in messages if item not in status.stdout]), (2, []))
 
-        page.click("All that wait")
-        page.sees(xid[-8:], "no process that serves bank-db is connected")
+        page.click("Blocked transactions")
+        page.expect_text(xid[-8:], "no process that serves bank-db is connected")
         page.inspect("transactions")
         self.start_bank()
-        page.sees("No such transaction is under way.")
+        page.expect_text("No matching active transactions.")
 
         page.click("Sagas")
-        page.sees("delivery\trunning\t2 of 4")
+        page.expect_text("delivery\trunning\t2 of 4")
         page.inspect("sagas")
-        page.click("Now")
-        page.click("The oldest saga")
-        page.sees(saga, "failed: ", "until the next attempt")
+        page.click("Overview")
+        page.click("Oldest saga")
+        page.expect_text(saga, "failed: ", "backoff")
         page.inspect("saga")
         page.click("Show", beside="reserve-courier")
-        page.sees("9007199254740993")
-        page.act("Pause")
-        page.sees("It waits for an operator to resume it.")
-        page.act("Resume")
-        page.act("Skip print-label", why="written by hand")
-        page.sees("All of its steps are done.", "skip print-label\tada\twritten by hand")
-        self.heals()
+        page.expect_text("9007199254740993")
+        page.run_action("Pause")
+        page.expect_text("Waiting for an operator to resume it.")
+        page.run_action("Resume")
+        page.run_action("Skip print-label", reason="written manually")
+        page.expect_text("All steps completed.", "skip print-label\tada\twritten manually")
+        self.expect_recovery()
 
 
-class Strangers(WithCell):
+class UntrustedInput(ClusterTestCase):
     MARKUP = "<img src=//x.invalid onerror=top.harm=1>\u202e\u05d0\U0001f4a3"
-    SHOWN = MARKUP.replace("\u202e", "‹U+202E›")
+    DISPLAYED = MARKUP.replace("\u202e", "‹U+202E›")
     SCRIPT = "</td><script>top.harm=1</script>" + "W" * 150
 
-    def test_names_are_text(self):
-        cell, name = self.cell, self.MARKUP
-        session = cell.ask("sessions", {"process": name + self.SCRIPT, "serves": [{"resource": name}]})["session"]
-        xid = cell.begin(name)
+    def test_names_are_not_markup(self):
+        cluster, name = self.cluster, self.MARKUP
+        session = cluster.request("sessions", {"process": name + self.SCRIPT, "resources": [{"resource": name}]})[
+            "session"
+        ]
+        xid = cluster.begin(name)
         branch = {"branch": "a", "nonce": 1}
-        cell.ask(f"transactions/{xid}/commit", {"preparations": [branch], "name": name})
-        cell.ask(f"sessions/{session}/poll", {})
-        report = {"xid": xid, "preparation": branch, "action": "commit", "done": False, "error": self.SCRIPT}
-        cell.ask(f"sessions/{session}/reports", {"reports": [report]})
-        cell.ask(f"transactions/{cell.begin()}/rollback", {"name": name, "why": self.SCRIPT})
-        cell.lease(self.SCRIPT)(1, name, owner=name, note=name)
+        cluster.request(f"transactions/{xid}/commit", {"preparations": [branch], "name": name})
+        cluster.request(f"sessions/{session}/poll", {})
+        report = {"xid": xid, "preparation": branch, "action": "commit", "completed": False, "error": self.SCRIPT}
+        cluster.request(f"sessions/{session}/reports", {"reports": [report]})
+        cluster.request(f"transactions/{cluster.begin()}/rollback", {"name": name, "reason": self.SCRIPT})
+        cluster.lease(self.SCRIPT)(1, name, owner=name, note=name)
         Steps.failing["/hostile"] = name + self.SCRIPT
-        saga = cell.start_saga("hostile", ["first", "hostile"], {name: self.SCRIPT})
+        saga = cluster.start_saga("hostile", ["first", "hostile"], {name: self.SCRIPT})
         for view in (
             "participants",
             "",
@@ -218,142 +226,144 @@ class Strangers(WithCell):
             f"sagas/{saga}",
         ):
             page.open(self.node, view)
-            page.sees(self.SHOWN, "" if view == "transactions" else self.SCRIPT[:40], of="main")
+            page.expect_text(self.DISPLAYED, "" if view == "transactions" else self.SCRIPT[:40], selector="main")
             self.assertFalse(page.run("return top.harm || document.querySelector('main img, main script')"))
             self.assertNotIn("\u202e", page.text())
             for width in 390, 1280:
                 page.emulate(width, "light")
                 self.assertLessEqual(page.run("return document.documentElement.scrollWidth"), width, view)
-        page.act("Abort")
-        page.sees("What it had done is undone.")
+        page.run_action("Abort")
+        page.expect_text("All executed steps were compensated.")
         page.open(self.node, f"transactions/{xid}")
-        page.act("Resolve", why="<b>by hand")
-        page.sees("counts as committed\tada\t<b>by hand")
+        page.run_action("Resolve", reason="<b>manually")
+        page.expect_text("marked as committed\tada\t<b>manually")
 
-    def test_names_in_commands_are_no_commands(self):
-        take = self.cell.lease("p")
+    def test_commands_quote_names(self):
+        acquire = self.cluster.lease("p")
         for number, name in enumerate(["a $(touch harm)", "-b'; touch harm; '\\ \u202e\U0001f4a3"], 1):
-            take(number, name)
+            acquire(number, name)
             page.open(self.node, "locks?prefix=" + name[0])
-            page.click("Release", beside=name[:2])
+            page.click("Revoke", beside=name[:2])
             self.run_in_shell(page.text("dialog code"))
             page.click("Cancel")
-            page.sees("revoked")
-        self.assertNotIn("harm", os.listdir(self.cell.folder))
+            page.expect_text("revoked")
+        self.assertNotIn("harm", os.listdir(self.cluster.directory))
 
-    def test_the_policy_forbids_markup_and_other_hosts(self):
+    def test_csp_blocks_markup_and_other_hosts(self):
         self.assertTrue(page.run("try { document.body.innerHTML = '<p>' } catch { return true }"))
-        elsewhere = "http://%s:%d/livez" % self.cell.steps.server_address
+        other_url = "http://%s:%d/livez" % self.cluster.steps.server_address
         self.assertTrue(
-            page.run("return fetch(arguments[0], { mode: 'no-cors' }).then(() => false, () => true)", elsewhere)
+            page.run("return fetch(arguments[0], { mode: 'no-cors' }).then(() => false, () => true)", other_url)
         )
         self.assertNotEqual(page.errors(), [])
 
-    def test_only_calls_of_operators_are_passed_on_and_only_to_members(self):
-        ask, leader = self.node.ask, self.cell.ask("cluster")["node"]
+    def test_relays_only_operator_calls_to_members(self):
+        request, leader = self.node.request, self.cluster.request("cluster")["node"]
         self.assertEqual(
-            [ask("cluster", headers={"Vow-Member": each})["node"] for each in ("leader", leader)], [leader] * 2
+            [request("cluster", headers={"Vow-Member": item})["node"] for item in ("leader", leader)], [leader] * 2
         )
-        self.assertIn("knows no HTTP address", ask("cluster", headers={"Vow-Member": "7"})["why"])
-        self.assertIn("expected a node's id", ask("cluster", headers={"Vow-Member": self.node.http})["why"])
+        self.assertIn("no usable HTTP address", request("cluster", headers={"Vow-Member": "7"})["message"])
+        self.assertIn("expected a node ID", request("cluster", headers={"Vow-Member": self.node.http})["message"])
         self.assertIn(
-            "only the calls of operators", ask("transactions", {"timeout_s": 1}, {"Vow-Member": "leader"})["why"]
+            "only operator calls", request("transactions", {"timeout_s": 1}, {"Vow-Member": "leader"})["message"]
         )
-        act = {"name": "a", "who": "b", "why": "c"}
+        action = {"name": "a", "operator_name": "b", "reason": "c"}
         self.assertIn(
-            "not taken from pages",
-            ask("locks/revoke", act, {"Vow-Member": "leader", "Origin": "http://x.invalid"})["why"],
+            "cross-origin",
+            request("locks/revoke", action, {"Vow-Member": "leader", "Origin": "http://x.invalid"})["message"],
         )
 
 
-class Outages(WithCell):
-    def test_a_quiet_page_waits_and_asks_for_no_list(self):
+class Outages(ClusterTestCase):
+    def test_idle_page_only_long_polls(self):
         page.open(self.node, "transactions")
-        page.sees("No transaction is under way.")
+        page.expect_text("No active transactions.")
 
-        def only_waits():
+        def only_long_polls():
             page.requests()
             time.sleep(3.5)
-            asked = page.requests()
-            return 1 <= len(asked) <= 2 and all("/v1/status?after=" in each for each in asked)
+            urls = page.requests()
+            return 1 <= len(urls) <= 2 and all("/v1/status?after=" in item for item in urls)
 
-        until(only_waits, lambda: "the page asks again and again", 20)
-        page.sees(self.cell.begin("db")[-8:])
+        until(only_long_polls, lambda: "the page keeps sending requests", 20)
+        page.expect_text(self.cluster.begin("db")[-8:])
 
-    def test_the_page_says_so_if_it_arrives_in_another_cell(self):
+    def test_warns_about_different_cluster(self):
         page.driver.get(f"http://{self.node.http}/?from=a:1&to=7")
-        page.sees("This is another cell")
+        page.expect_text("This is a different cluster")
 
-    def test_the_page_moves_when_its_node_is_killed(self):
-        view = "transactions?ended=1&text=coins"
-        self.cell.ask(f"transactions/{self.cell.begin()}/rollback", {"why": "too few coins"})
-        for role, choose in ("follower", lambda: self.cell.followers()[0]), ("leader", self.cell.leader):
+    def test_fails_over_when_node_is_killed(self):
+        view = "transactions?ended=1&text=funds"
+        self.cluster.request(f"transactions/{self.cluster.begin()}/rollback", {"reason": "insufficient funds"})
+        for role, choose in ("follower", lambda: self.cluster.followers()[0]), ("leader", self.cluster.leader):
             node = choose()
             page.open(node, view)
-            page.sees("too few coins")
+            page.expect_text("insufficient funds")
             killed = time.monotonic()
             node.kill()
-            page.sees(f"{node.http} stopped answering, so this page has moved", "Outcome")
-            took = time.monotonic() - killed
-            print(f"from a {role} in {took:.2f} s ... ", end="", flush=True)
-            self.assertLess(took, 2 if os.environ.get("VOW_FULL") else 10)
+            page.expect_text(f"{node.http} stopped responding. Switched to", "Outcome")
+            elapsed = time.monotonic() - killed
+            print(f"from a {role} in {elapsed:.2f} s ... ", end="", flush=True)
+            self.assertLess(elapsed, 2 if os.environ.get("VOW_FULL") else 10)
             self.assertTrue(page.driver.current_url.endswith("/#/" + view))
-            page.sees(f"{node.http} could not be asked.")
-            self.assertNotIn("another cell", page.text())
+            page.expect_text(f"{node.http} did not respond.")
+            self.assertNotIn("different cluster", page.text())
             node.start()
-            self.cell.await_all()
-        page.sees("too few coins")  # of which only the earlier leader knows
+            self.cluster.await_all()
+        page.expect_text("insufficient funds")  # known only to the former leader
 
-    def test_without_a_majority_nothing_looks_well(self):
-        others = [each for each in self.cell.nodes if each is not self.node]
-        for each in others:
-            each.process.send_signal(signal.SIGSTOP)
-        page.sees("The cluster has no leader, so transactions cannot commit.")
+    def test_never_looks_healthy_without_quorum(self):
+        others = [item for item in self.cluster.nodes if item is not self.node]
+        for item in others:
+            item.process.send_signal(signal.SIGSTOP)
+        page.expect_text("The cluster has no leader, so transactions cannot commit.")
         page.click("Transactions")
-        page.sees("This view is not up to date")
-        self.assertNotIn("No transaction", page.text())
-        page.click("Now")
+        page.expect_text("This view may be stale")
+        self.assertNotIn("No active transactions", page.text())
+        page.click("Overview")
         self.node.kill()
-        page.sees("this browser reaches no other member", "How things are is not known")
-        for each in others:
-            each.process.send_signal(signal.SIGCONT)
-        page.sees("has moved", f"Node {self.node.http} is unreachable.")
+        page.expect_text("no other member is reachable", "Cluster status is unknown")
+        for item in others:
+            item.process.send_signal(signal.SIGCONT)
+        page.expect_text("Switched to", f"Node {self.node.http} is unreachable.")
         self.node.start()
 
 
-class Paging(WithCell):
-    def ids_in(self, view):
-        """Of all pages."""
+class Paging(ClusterTestCase):
+    def collect_ids(self, view):
+        """Returns the IDs on all pages of the view."""
         page.driver.get("about:blank")
         page.open(self.node, view)
-        page.sees("…", of="tbody")
+        page.expect_text("…", selector="tbody")
         ids = page.run("return [...document.querySelectorAll('tbody a')].map((it) => it.title)")
         following = page.run("return document.querySelector('main .links a')?.hash")
-        return ids + (self.ids_in(following[2:]) if following else [])
+        return ids + (self.collect_ids(following[2:]) if following else [])
 
-    def test_pages_leave_nothing_out(self):
-        transactions = [self.cell.begin("db") for _ in range(60)]
-        self.assertEqual(self.ids_in("transactions"), transactions)
+    def test_pagination_is_complete(self):
+        transactions = [self.cluster.begin("db") for _ in range(60)]
+        self.assertEqual(self.collect_ids("transactions"), transactions)
         Steps.failing["/wait"] = "not now"
-        sagas = [self.cell.start_saga("many", ["wait"]) for _ in range(60)]
-        self.assertEqual(self.ids_in("sagas"), sagas)
-        # Sagas that end between two commits have the same time in the history.
-        for each in sagas:
-            self.cell.ask(f"sagas/{each}/act", {"act": "force", "who": "ada", "why": "a test"})
-        for node in self.cell.nodes:
-            until(lambda: len(node.ask("history?kind=saga")["sagas"]) == 60, lambda: "not all have ended")
-        self.assertEqual(set(self.ids_in("sagas?ended=1")), set(sagas))
+        sagas = [self.cluster.start_saga("many", ["wait"]) for _ in range(60)]
+        self.assertEqual(self.collect_ids("sagas"), sagas)
+        # Sagas that end between two commits share a timestamp in the history.
+        for item in sagas:
+            self.cluster.request(
+                f"sagas/{item}/actions", {"action": "force", "operator_name": "ada", "reason": "a test"}
+            )
+        for node in self.cluster.nodes:
+            until(lambda: len(node.request("history?kind=saga")["sagas"]) == 60, lambda: "not all have ended")
+        self.assertEqual(set(self.collect_ids("sagas?ended=1")), set(sagas))
 
 
 class Files(unittest.TestCase):
-    def test_the_console_is_small(self):
-        files = [each.read_bytes() for each in pathlib.Path("coordinator/api/console").iterdir()]
+    def test_size_budget(self):
+        files = [item.read_bytes() for item in pathlib.Path("coordinator/api/console").iterdir()]
         self.assertLessEqual(sum(map(len, files)), 200_000)
-        self.assertLessEqual(sum(each.count(b"\n") for each in files), 2_500)
+        self.assertLessEqual(sum(item.count(b"\n") for item in files), 2_500)
 
 
 class Demo(unittest.TestCase):
-    def test_what_a_button_kills_heals(self):
+    def test_recovers_from_killed_processes(self):
         demo = start(
             "build/release/tests/demo/demo",
             "--watch",
@@ -363,26 +373,26 @@ class Demo(unittest.TestCase):
         )
         self.addCleanup(demo.kill)
         page.driver.get(next(found[1] for line in demo.stdout if (found := re.search(r"control panel: (\S+)", line))))
-        booked = lambda: int(page.text("#placed") or 0)
-        until(lambda: booked() > 10, page.text)
+        placed = lambda: int(page.text("#placed") or 0)
+        until(lambda: placed() > 10, page.text)
         page.click("Kill", beside="payments")
-        page.sees("No process serves payments-db")
+        page.expect_text("No process serves payments-db")
         page.inspect("demo")
         page.click("Kill", beside="leader")
         page.click("Start", beside="payments")
-        before = booked()
-        until(lambda: booked() > before + 10, page.text)
+        before = placed()
+        until(lambda: placed() > before + 10, page.text)
         demo.send_signal(signal.SIGINT)
-        said = demo.communicate()[0]
+        output = demo.communicate()[0]
         page.driver.get("about:blank")
         self.assertEqual(
-            (demo.returncode, json.loads(said.splitlines()[-1])["conserved"], page.errors()), (0, True, []), said
+            (demo.returncode, json.loads(output.splitlines()[-1])["conserved"], page.errors()), (0, True, []), output
         )
 
 
-@unittest.skipUnless(os.environ.get("VOW_FULL"), "it measures time: --full")
-class Crowded(WithCell):
-    # From the change of the address until the frame after the text is there.
+@unittest.skipUnless(os.environ.get("VOW_FULL"), "timing test: requires --full")
+class Load(ClusterTestCase):
+    # Measures from the URL change until the first frame after the text appears.
     OPEN = """const [view, text] = arguments, main = document.querySelector("main"), begun = performance.now();
         const frame = () => new Promise(requestAnimationFrame);
         return new Promise((done) => { onhashchange = done; location.hash = "#/" + view; }).then(async () => {
@@ -396,27 +406,27 @@ class Crowded(WithCell):
           return [scrollY, Math.max(...frames.slice(1).map((at, i) => at - frames[i]))];
         })()"""
 
-    def test_each_page_answers_within_200_ms(self):
+    def test_pages_load_within_200_ms(self):
         page.driver.get("about:blank")
-        saga = self.cell.start_saga("delivery", ["pack"])
-        subprocess.run([SERVICE, self.cell.leader().client.split(":")[1], "1000000", "100000"], check=True)
+        saga = self.cluster.start_saga("delivery", ["pack"])
+        subprocess.run([SERVICE, self.cluster.leader().client.split(":")[1], "1000000", "100000"], check=True)
         page.open(self.node)
-        page.sees("100,000 transactions")
-        oldest = self.cell.ask("transactions?limit=1")["transactions"][0]["xid"]
-        samples = self.cell.ask("samples")["samples"]
-        self.assertGreaterEqual(sum(each["commits"] for each in samples), 1_000_000)
-        early = next(each["at_ms"] for each in samples if each["commits"] > 1) + 1000
-        old = self.cell.ask(f"history?name=purchase&limit=1&until_ms={early}")["transactions"][0]["xid"]
+        page.expect_text("100,000 transactions")
+        oldest = self.cluster.request("transactions?limit=1")["transactions"][0]["xid"]
+        samples = self.cluster.request("samples")["samples"]
+        self.assertGreaterEqual(sum(item["commits"] for item in samples), 1_000_000)
+        early = next(item["at_ms"] for item in samples if item["commits"] > 1) + 1000
+        old = self.cluster.request(f"history?name=purchase&limit=1&until_ms={early}")["transactions"][0]["xid"]
         views = {
             "transactions": oldest[-8:],
-            f"transactions?resource=stock-db&after={oldest}": "Younger",
+            f"transactions?resource=stock-db&after={oldest}": "Newer",
             f"transactions/{oldest}": "its initiator",
             "transactions?ended=1": "purchase",
             f"transactions?ended=1&until_ms={early}": "purchase",
-            "transactions?ended=1&text=nowhere": "Nothing was found",
+            "transactions?ended=1&text=nowhere": "No results",
             f"transactions/{old}": "purchase",
             "sagas?ended=1": "delivery",
-            f"sagas/{saga}": "Answered",
+            f"sagas/{saga}": "Duration",
             "participants": "stock-db",
             "locks": "No lock",
             "": "100,000",
@@ -428,7 +438,7 @@ class Crowded(WithCell):
                 time.sleep(0.3)
         for view, all in times.items():
             print(f"\n  median {statistics.median(all):4.0f} ms, slowest {max(all):4.0f} ms  #/{view}", end="")
-        page.run(self.OPEN, "transactions", "Younger")
+        page.run(self.OPEN, "transactions", "Newer")
         scrolled, longest_frame = page.run(self.SCROLL)
         print(f"\n  the longest frame while scrolling: {longest_frame:.0f} ms")
         self.assertGreater(scrolled, 500)

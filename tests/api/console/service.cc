@@ -1,8 +1,8 @@
-// A service with the SDK, which the console's tests tell what to do: a line in, a line out.
+// SDK service driven by the console tests. Reads one command per line and writes one response per line.
 //
-//   console_service            starts PostgreSQL, and serves stock-db and orders-db
-//   console_service DSN        serves bank-db there
-//   console_service PORT N M   commits N transactions at that leader, and leaves M open
+//    console_service            starts PostgreSQL and serves stock-db and orders-db
+//    console_service DSN        serves bank-db at DSN
+//    console_service PORT N M   commits N transactions on the leader at PORT and leaves M open
 #include <iostream>
 #include <optional>
 #include <thread>
@@ -21,7 +21,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-const std::string change = "UPDATE item SET pieces = pieces + 1 WHERE id = ";
+const std::string change = "UPDATE item SET quantity = quantity + 1 WHERE id = ";
 
 postgres::connect_function connect_to(const std::string& dsn) {
   return [dsn] { return std::make_shared<pqxx::connection>(dsn); };
@@ -32,14 +32,14 @@ void run_sql(const std::string& dsn, const std::string& sql) {
   pqxx::nontransaction(on).exec(sql);
 }
 
-// Transactions of one branch without a database, a thousand to a call.
+// Creates single-branch transactions without a database, in batches of 1,000.
 void flood(std::uint16_t port, std::uint32_t count, bool commits) {
   rpc::Reactor reactor("flood");
   rpc::Channel channel(reactor, {.port = port});
   rpc::Client leader(channel);
   wire::Begin begin;
   begin.timeout_s = commits ? 60 : 3'600;
-  static std::uint32_t sequence = 1'000'000;  // beyond those that the leader gives out
+  static std::uint32_t sequence = 1'000'000;  // above the numbers that the leader assigns
   for (; count > 0; count -= 1'000) {
     txn::Xid xid = *txn::parse_xid(leader.begin_transaction(begin, 60s)->xid);
     std::vector<wire::Vote> votes(1'000);
@@ -59,10 +59,10 @@ void flood(std::uint16_t port, std::uint32_t count, bool commits) {
       report.action = wire::Action::commit;
       report.done = true;
     }
-    VOW_CHECK(leader.votes(votes, 60s)->back().verdict == wire::Verdict::taken, "a vote was refused");
+    VOW_CHECK(leader.votes(votes, 60s)->back().verdict == wire::Verdict::taken, "a vote was rejected");
     if (!commits) continue;
-    VOW_CHECK(leader.commits(ends, 60s)->back().verdict == wire::Verdict::committed, "a commit was refused");
-    VOW_CHECK(leader.report(done, 60s).ok(), "a report was refused");
+    VOW_CHECK(leader.commits(ends, 60s)->back().verdict == wire::Verdict::committed, "a commit was rejected");
+    VOW_CHECK(leader.report(done, 60s).ok(), "a report was rejected");
   }
 }
 
@@ -80,14 +80,15 @@ class Shop {
  private:
   std::string database(const std::string& name) {
     run_sql(server_.dsn(), "CREATE DATABASE " + name);
-    run_sql(server_.dsn(name), "CREATE TABLE item AS SELECT generate_series(0, 99) AS id, 0 AS pieces");
+    run_sql(server_.dsn(name), "CREATE TABLE item AS SELECT generate_series(0, 99) AS id, 0 AS quantity");
     return server_.dsn(name);
   }
 
-  // Returns the xid, and the header of a call to the bank.
+  // Returns the xid and the context header for a call to the bank.
   std::string begin(const std::string& row) {
     open_ = client_.begin("purchase", {.completion_timeout = 100ms});
-    // In the customers' order: nobody would run this one again if it had to give way to them.
+    // Lock in the same order as the customers: this transaction is not retried if it becomes a deadlock
+    // victim.
     orders_.enlist(*open_).exec(change + row);
     stock_.enlist(*open_).exec(change + row);
     call_ = open_->call();
@@ -98,7 +99,8 @@ class Shop {
     client_.commit(*open_);
   }
 
-  // "calm": each has rows of its own. "hot": all want one row. "crossed": two take two databases in opposite order.
+  // Workloads: "calm" uses disjoint rows, "hot" one shared row, and "crossed" two databases in opposite
+  // order.
   void sell(const std::string& how) {
     for (std::jthread& each : customers_) each.request_stop();
     customers_.clear();
@@ -131,7 +133,7 @@ class Shop {
   std::vector<std::jthread> customers_;
 };
 
-// Each line is a row's number and the header of a call. The answer comes when the branch is prepared.
+// Reads a row ID and a context header per line, and responds once the branch is prepared.
 void be_the_bank(const std::string& dsn) {
   client bank;
   postgres::resource accounts(bank, "bank-db", connect_to(dsn));

@@ -9,7 +9,7 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-const std::string signed_by_ann = R"({"who":"ann","why":"disk lost"})";
+const std::string signed_by_ann = R"({"operator_name":"ann","reason":"disk lost"})";
 
 struct Act {
   std::string method;
@@ -20,20 +20,20 @@ struct Act {
 const std::vector<Act>& acts() {
   const std::string xid = to_string(FakeCoordinator::some_xid());
   static const std::vector<Act> all{
-      {"POST", transaction("/retry"), R"({"who":"ann","why":"disk lost"})", "retry " + xid},
-      {"POST", transaction("/branches/a-1/force"), R"({"committed":true,"who":"ann","why":"disk lost"})",
+      {"POST", transaction("/retry"), R"({"operator_name":"ann","reason":"disk lost"})", "retry " + xid},
+      {"POST", transaction("/branches/a-1/force"), R"({"committed":true,"operator_name":"ann","reason":"disk lost"})",
        "force " + xid + " a-1 committed=true ann: disk lost"},
       {"POST", "/v1/cluster/members",
-       R"({"node":"18446744073709551615","peer":"h:1","client":"[::1]:2","who":"ann","why":"disk lost"})",
+       R"({"node":"18446744073709551615","peer":"h:1","client":"[::1]:2","operator_name":"ann","reason":"disk lost"})",
        "add 18446744073709551615 peer=h:1 client=[::1]:2 http="},
       {"POST", "/v1/cluster/members/43/promote", signed_by_ann, "promote 43"},
       {"DELETE", "/v1/cluster/members/43", signed_by_ann, "remove 43"},
-      {"POST", "/v1/cluster/transfer", R"({"node":"43","who":"ann","why":"disk lost"})", "transfer 43"},
+      {"POST", "/v1/cluster/transfer", R"({"node":"43","operator_name":"ann","reason":"disk lost"})", "transfer 43"},
   };
   return all;
 }
 
-TEST(Operators, ActsReachTheCoordinatorAndAreReported) {
+TEST(Operators, ActionsAreExecutedAndLogged) {
   for (const Act& act : acts()) {
     Options options = test_options();
     std::vector<std::string> reported;
@@ -48,12 +48,12 @@ TEST(Operators, ActsReachTheCoordinatorAndAreReported) {
   }
 }
 
-TEST(Operators, SayWhoTheyAreAndWhy) {
+TEST(Operators, RequireNameAndReason) {
   Front front;
   for (const Act& act : acts()) {
-    for (const std::string_view without : {R"("who":"ann")", R"("why":"disk lost")"}) {
+    for (const std::string_view without : {R"("operator_name":"ann")", R"("reason":"disk lost")"}) {
       std::string body = act.body;
-      body.replace(body.find(without), without.size(), R"("who":"")");
+      body.replace(body.find(without), without.size(), R"("operator_name":"")");
       const Reply reply = call(front.port(), act.method, act.path, body);
       EXPECT_EQ(reply.status, 400) << act.heard;
       EXPECT_THAT(reply.problem(), HasSubstr("invalid: "));
@@ -63,7 +63,7 @@ TEST(Operators, SayWhoTheyAreAndWhy) {
   front.with([](const FakeCoordinator& coordinator) { EXPECT_THAT(coordinator.acts, ElementsAre()); });
 }
 
-TEST(Operators, AreToldWhatDidNotComeOfIt) {
+TEST(Operators, ReceiveCoordinatorErrors) {
   Front front;
   front.with([](FakeCoordinator& coordinator) {
     coordinator.act_answer = Failure{
@@ -76,11 +76,11 @@ TEST(Operators, AreToldWhatDidNotComeOfIt) {
   }
 }
 
-TEST(Cluster, IsShownAsItsLeaderSeesIt) {
+TEST(Cluster, LeaderViewIncludesProgress) {
   Front front;
   EXPECT_EQ(
       front.get("/v1/cluster").body,
-      R"({"node":"18000000000000000001","leading":true,"leader":"18000000000000000001","term":1,"committed":1,)"
+      R"({"node":"18000000000000000001","is_leader":true,"leader":"18000000000000000001","term":1,"committed":1,)"
       R"("applied":1,"snapshot":0,"members":[)"
       R"({"node":"43","role":"learner","peer":"10.0.0.2:7401","client":"10.0.0.2:7400",)"
       R"("http":"10.0.0.2:7480","matched":0,"active":false,"name":""},)"
@@ -89,7 +89,7 @@ TEST(Cluster, IsShownAsItsLeaderSeesIt) {
       "\n");
 }
 
-TEST(Cluster, IsShownByAFollowerWithoutWhatOnlyTheLeaderKnows) {
+TEST(Cluster, FollowerViewOmitsProgress) {
   Front front;
   front.with([](FakeCoordinator& coordinator) {
     coordinator.leading = false;
@@ -97,7 +97,7 @@ TEST(Cluster, IsShownByAFollowerWithoutWhatOnlyTheLeaderKnows) {
   });
   const Reply reply = front.get("/v1/cluster");
   EXPECT_EQ(reply.member("leader"), "44");
-  EXPECT_EQ(reply.member("leading"), "false");
+  EXPECT_EQ(reply.member("is_leader"), "false");
   EXPECT_THAT(reply.body, HasSubstr(R"("role":"learner","peer":"10.0.0.2:7401","client":"10.0.0.2:7400",)"
                                     R"("http":"10.0.0.2:7480","name":""})"));
   EXPECT_THAT(reply.body, HasSubstr(R"({"node":"18000000000000000001","role":"voter",)"));

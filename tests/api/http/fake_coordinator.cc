@@ -112,7 +112,7 @@ FakeLoop::Pause::Pause(FakeLoop& loop) {
     begun.set_value();
     go_on->wait();
   });
-  VOW_CHECK(is_posted, "the loop takes nothing");
+  VOW_CHECK(is_posted, "the loop rejected the task");
   begun.get_future().wait();
 }
 

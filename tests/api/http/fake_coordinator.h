@@ -1,4 +1,4 @@
-// A coordinator that says what a test wants it to say, and the loop on which it does.
+// A scripted coordinator and the loop that runs it.
 #pragma once
 
 #include <condition_variable>
@@ -25,7 +25,7 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
   static Xid some_xid();
   static constexpr Answer committed{txn::Verdict::committed, txn::Reason::none, 0};
 
-  // What it does; each may be replaced, on the loop.
+  // Scripted behavior. Modify it only on the loop.
   On<std::vector<services::TransactionShown>(const services::TransactionFilter&)> on_list;
   On<std::optional<services::TransactionShown>(Xid)> on_show;
   std::vector<services::SessionShown> sessions_shown;
@@ -34,7 +34,7 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
   std::vector<services::Check> checks_shown;
   std::map<NodeId, services::MemberAddresses> members_shown;
   bool leading = true;
-  // Of every act of an operator: what it was, in words; answered with this.
+  // Descriptions of the admin actions received, and the result returned for each.
   std::vector<std::string> acts;
   Told<void> act_answer;
   LoneNode lone_node;
@@ -67,7 +67,7 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
   Told<void> transfer_leadership(NodeId to) override;
 };
 
-// A real thread.
+// Runs tasks on a real thread.
 class FakeLoop final : public services::Loop {
  public:
   FakeLoop() : thread_([this] { run(); }) {}
@@ -76,9 +76,9 @@ class FakeLoop final : public services::Loop {
   bool post(std::function<void(services::Coordinator&)> task) override;
   void at_turn_end(std::function<void()>) override {}
 
-  // Runs `act` on the loop and waits for it.
+  // Runs `task` on the loop and waits for it.
   void with(const std::function<void(FakeCoordinator&)>& act);
-  // The loop does nothing more until this is gone.
+  // Blocks the loop for the lifetime of this object.
   class Pause {
    public:
     explicit Pause(FakeLoop& loop);
@@ -87,15 +87,15 @@ class FakeLoop final : public services::Loop {
    private:
     std::promise<void> go_on_;
   };
-  // How much it has yet to do.
+  // Returns the number of queued tasks.
   [[nodiscard]] std::size_t waiting();
-  // From now on nothing is taken.
+  // Makes post() fail.
   void refuse_everything(bool refuses);
 
  private:
   void run();
 
-  FakeCoordinator coordinator_;  // used by the loop alone
+  FakeCoordinator coordinator_;  // loop only
   std::mutex mutex_;             // guards what follows
   std::condition_variable wake_;
   std::deque<std::function<void(FakeCoordinator&)>> tasks_;

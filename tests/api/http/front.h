@@ -1,4 +1,4 @@
-// A server in front of a scripted coordinator: what most of these tests begin with.
+// Test fixture: an HTTP server backed by a scripted coordinator.
 #pragma once
 
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace vow::http {
 
-// Defaults, but for a free port and a loop that may be slow, where many tests share a machine.
+// Returns default options with a free port and a response timeout that tolerates a loaded machine.
 [[nodiscard]] inline Options test_options() {
   Options options;
   options.port = 0;
@@ -29,7 +29,7 @@ class Front {
   [[nodiscard]] Reply remove(std::string_view target, std::string_view body = "") const {
     return call(port_, "DELETE", target, body);
   }
-  // Until so many requests wait for the loop, which is paused; false if they do not come.
+  // Waits until `requests` tasks are queued on the paused loop. Returns false on timeout.
   [[nodiscard]] bool await_waiting(std::size_t requests) {
     const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(20);
     while (loop.waiting() < requests && std::chrono::steady_clock::now() < until) std::this_thread::yield();
@@ -45,7 +45,7 @@ class Front {
   std::uint16_t port_;
 };
 
-// "/v1/transactions/<some xid>" and what follows.
+// Returns "/v1/transactions/<xid>" followed by `rest`.
 [[nodiscard]] inline std::string transaction(std::string_view rest = "") {
   return "/v1/transactions/" + to_string(FakeCoordinator::some_xid()) + std::string(rest);
 }

@@ -12,7 +12,7 @@ using services::Metric;
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-TEST(Livez, SaysWhetherTheLoopAnswers) {
+TEST(Livez, ReportsLoopResponsiveness) {
   Front front;
   const Reply alive = front.get("/livez");
   EXPECT_EQ(alive.status, 200);
@@ -20,43 +20,43 @@ TEST(Livez, SaysWhetherTheLoopAnswers) {
   const FakeLoop::Pause pause(front.loop);
   const Reply silent = front.get("/livez");
   EXPECT_EQ(silent.status, 503);
-  EXPECT_EQ(silent.body, "the node's loop did not answer within 1000 ms\n");
+  EXPECT_EQ(silent.body, "the event loop did not respond within 1000 ms\n");
 }
 
-TEST(Readyz, NeedsEveryCheckAndNamesThoseThatFail) {
+TEST(Readyz, ListsFailingChecks) {
   Front front;
   front.with([](FakeCoordinator& coordinator) {
-    coordinator.checks_shown = {{"leader", true, "node 1 leads"}, {"disk", true, "there is room"}};
+    coordinator.checks_shown = {{"leader", true, "node 1 is the leader"}, {"disk", true, "ok"}};
   });
   EXPECT_EQ(front.get("/readyz").status, 200);
   EXPECT_EQ(front.get("/readyz").body, "ready\n");
   front.with([](FakeCoordinator& coordinator) {
-    coordinator.checks_shown[1] = {"disk", false, "no room is left"};
+    coordinator.checks_shown[1] = {"disk", false, "disk is full"};
   });
   const Reply reply = front.get("/readyz");
   EXPECT_EQ(reply.status, 503);
   EXPECT_EQ(reply.headers.at("content-type"), "text/plain; charset=utf-8");
-  EXPECT_EQ(reply.body, "[not ok] disk: no room is left\nnot ready\n");
+  EXPECT_EQ(reply.body, "[not ok] disk: disk is full\nnot ready\n");
 }
 
 TEST(Readyz, ListsAllWhenVerbose) {
   Front front;
   front.with([](FakeCoordinator& coordinator) {
-    coordinator.checks_shown = {{"leader", true, "node 1 leads"}, {"disk", false, "no room is left"}};
+    coordinator.checks_shown = {{"leader", true, "node 1 is the leader"}, {"disk", false, "disk is full"}};
   });
-  const std::string all = "[ok] leader: node 1 leads\n[not ok] disk: no room is left\nnot ready\n";
+  const std::string all = "[ok] leader: node 1 is the leader\n[not ok] disk: disk is full\nnot ready\n";
   EXPECT_EQ(front.get("/readyz?verbose").body, all);
   EXPECT_EQ(front.get("/readyz?verbose=true").body, all);
-  EXPECT_EQ(front.get("/readyz?verbose=false").body, "[not ok] disk: no room is left\nnot ready\n");
+  EXPECT_EQ(front.get("/readyz?verbose=false").body, "[not ok] disk: disk is full\nnot ready\n");
 }
 
-TEST(Metrics, AreThoseOfTheCoordinator) {
+TEST(Metrics, IncludeCoordinatorMetrics) {
   Front front;
   front.with([](FakeCoordinator& coordinator) {
     coordinator.metrics_shown = {
         {"vow_transactions_open", "Open transactions.", Metric::Kind::gauge, {{"state", "open"}}, 3},
         {"vow_decide_seconds",
-         "How long deciding took.",
+         "Decision latency.",
          Metric::Kind::histogram,
          {},
          1.5,
@@ -81,7 +81,7 @@ TEST(Metrics, AreThoseOfTheCoordinator) {
   EXPECT_THAT(reply.body, HasSubstr("vow_loop_answers 1\n"));
 }
 
-TEST(Metrics, CountRequestsByRouteAndNeverByTransaction) {
+TEST(Metrics, LabelRequestsByRoute) {
   Front front;
   Wire wire(front.port());
   const auto ask = [&](std::string_view method, std::string_view target) {
@@ -106,7 +106,7 @@ TEST(Metrics, CountRequestsByRouteAndNeverByTransaction) {
   EXPECT_THAT(reply.body, Not(HasSubstr(to_string(FakeCoordinator::some_xid()))));
 }
 
-TEST(Metrics, AreServedWhileTheLoopIsSilent) {
+TEST(Metrics, AreServedWhileLoopIsBlocked) {
   Front front;
   (void)front.get("/livez");
   const FakeLoop::Pause pause(front.loop);

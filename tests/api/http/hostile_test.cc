@@ -1,4 +1,4 @@
-// Whatever bytes come, the server answers with an error or closes the connection, and goes on serving others.
+// For any input, the server responds with an error or closes the connection, and keeps serving other clients.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -19,7 +19,7 @@ Options impatient() {
   return options;
 }
 
-// What the server says to these bytes, after which nothing comes.
+// Sends `bytes` followed by EOF and returns the response.
 Reply say(const Front& front, std::string_view bytes) {
   Wire wire(front.port());
   wire.send(bytes);
@@ -27,12 +27,12 @@ Reply say(const Front& front, std::string_view bytes) {
   return wire.read();
 }
 
-TEST(Hostile, WhatIsNotHttpIsRefusedOrClosed) {
+TEST(Hostile, RejectsNonHttpInput) {
   Front front(impatient());
   const std::vector<std::string> garbage{
       "\r\n",
       std::string(4, '\0'),
-      "\x16\x03\x01\x02\x01\x01\xfc\x03\x03",  // a TLS client's first words
+      "\x16\x03\x01\x02\x01\x01\xfc\x03\x03",  // TLS ClientHello
       "GET\r\n\r\n",
       "GET /livez\r\n\r\n",
       "GET /livez HTTP/9.9\r\n\r\n",
@@ -54,11 +54,11 @@ TEST(Hostile, WhatIsNotHttpIsRefusedOrClosed) {
   EXPECT_EQ(front.get("/livez").status, 200);
 }
 
-TEST(Hostile, WhereARequestEndsIsNotOpenToDispute) {
+TEST(Hostile, RejectsAmbiguousFraming) {
   Front front(impatient());
   const std::string post = "POST /v1/transactions HTTP/1.1\r\nHost: x\r\n";
   const std::vector<std::pair<std::string, std::string>> disputes{
-      {"Content-Length: 5\r\nContent-Length: 6\r\n\r\n", "Content-Length: expected it once"},
+      {"Content-Length: 5\r\nContent-Length: 6\r\n\r\n", "Content-Length: specified more than once"},
       {"Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n",
        "expected Content-Length or Transfer-Encoding"},
       {"Transfer-Encoding: gzip, chunked\r\n\r\n", "Transfer-Encoding: expected chunked"},
@@ -66,12 +66,12 @@ TEST(Hostile, WhereARequestEndsIsNotOpenToDispute) {
       {"Content-Length: -5\r\n\r\n", "Content-Length: expected a number"},
       {"Content-Length: +5\r\n\r\n", "Content-Length: expected a number"},
       {"Content-Length: 0x5\r\n\r\n", "Content-Length: expected a number"},
-      {"Transfer-Encoding: chunked\r\nTransfer-Encoding: x\r\n\r\n", "Transfer-Encoding: expected it once"},
+      {"Transfer-Encoding: chunked\r\nTransfer-Encoding: x\r\n\r\n", "Transfer-Encoding: specified more than once"},
       {"Content-Length: 99999999999999999999\r\n\r\n", ""},
   };
   for (const auto& [headers, sentence] : disputes) {
     Wire wire(front.port());
-    // The second request must not be found in what the first has left.
+    // The pipelined second request must not be served.
     wire.send(post + headers + "{}   " + request_text("GET", "/livez"));
     const Reply reply = wire.read();
     EXPECT_EQ(reply.status, 400) << headers;
@@ -80,7 +80,7 @@ TEST(Hostile, WhereARequestEndsIsNotOpenToDispute) {
   }
 }
 
-TEST(Hostile, ABodyThatEndsEarlyIsNotTakenForAWhole) {
+TEST(Hostile, RejectsTruncatedBody) {
   Front front(impatient());
   const Reply reply =
       say(front, "POST /v1/transactions HTTP/1.1\r\nContent-Length: 20\r\n\r\n{\"timeout_s\":1}");
@@ -88,7 +88,7 @@ TEST(Hostile, ABodyThatEndsEarlyIsNotTakenForAWhole) {
   EXPECT_EQ(reply.problem(), "invalid: the body ended after 15 bytes, but Content-Length is 20");
 }
 
-TEST(Hostile, WhatIsNotJsonIsRefused) {
+TEST(Hostile, RejectsInvalidJson) {
   Front front(impatient());
   const std::vector<std::string> bodies{
       "{",
@@ -133,12 +133,12 @@ TEST(Hostile, WhatIsNotJsonIsRefused) {
     const Reply reply = front.post("/v1/transactions", body);
     EXPECT_EQ(reply.status, 400) << body.substr(0, 60);
     EXPECT_EQ(reply.member("code"), "invalid");
-    EXPECT_GT(reply.member("why").size(), 20u);
-    EXPECT_LT(reply.body.size(), 1000u) << "what is said quotes too much";
+    EXPECT_GT(reply.member("message").size(), 20u);
+    EXPECT_LT(reply.body.size(), 1000u) << "the error quotes too much input";
   }
 }
 
-TEST(Hostile, LongListsAreBoundedBeforeTheyReachTheLoop) {
+TEST(Hostile, RejectsOversizedLists) {
   Front front(impatient());
   std::string list;
   for (int i = 0; i < 10'001; ++i) list += std::string(i == 0 ? "" : ",") + R"({"branch":"a","nonce":1})";
@@ -148,7 +148,7 @@ TEST(Hostile, LongListsAreBoundedBeforeTheyReachTheLoop) {
             "invalid: preparations: expected a list of at most 10000 elements, got 10001 elements");
 }
 
-TEST(Hostile, TargetsCannotBreakOutOfWhatIsSaidOfThem) {
+TEST(Hostile, EscapesTargetsInErrors) {
   Front front(impatient());
   for (const std::string_view target :
        {"/%00", "/%ff%fe", "/a%0d%0aX:%20y", "/%22%5c", "/v1/transactions/%2e%2e/outcome",
@@ -156,18 +156,18 @@ TEST(Hostile, TargetsCannotBreakOutOfWhatIsSaidOfThem) {
     const Reply reply = front.get(target);
     EXPECT_THAT(reply.status, AnyOf(Eq(400), Eq(404))) << target;
     EXPECT_EQ(reply.headers.count("x"), 0u);
-    EXPECT_FALSE(reply.member("why").empty());  // valid JSON, hence valid UTF-8
+    EXPECT_FALSE(reply.member("message").empty());  // valid JSON, hence valid UTF-8
   }
 }
 
-// Valid requests with some bytes changed, left out or doubled.
-TEST(Hostile, SpoiltRequestsNeverStopTheServer) {
+// Valid requests with bytes changed, removed or duplicated.
+TEST(Hostile, SurvivesMutatedRequests) {
   Front front(impatient());
   Random random(20'240'601);
   const std::vector<std::string> whole{
       request_text("POST", transaction("/votes"),
                    R"({"branch":"a","nonce":1,"resource":"db","ballot":"prepared","session":3})"),
-      request_text("POST", "/v1/sessions", R"({"process":"p","serves":[{"resource":"a","weight":3}]})"),
+      request_text("POST", "/v1/sessions", R"({"process":"p","resources":[{"resource":"a","weight":3}]})"),
       request_text("GET", transaction("/outcome?branch=a&nonce=5&involved=true")),
       "POST /v1/transactions HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n{\"tim\r\nb\r\neout_s\": "
       "1}\r\n0\r\n\r\n",
@@ -200,14 +200,14 @@ TEST(Hostile, SpoiltRequestsNeverStopTheServer) {
   EXPECT_EQ(front.get("/livez").status, 200);
 }
 
-TEST(Hostile, ConnectionsThatBreakAnywhereLeaveNothingBehind) {
+TEST(Hostile, ReleasesAbortedConnections) {
   Front front(impatient());
   const std::string whole = request_text("POST", "/v1/transactions", R"({"timeout_s":1})");
   for (std::size_t cut = 0; cut <= whole.size(); ++cut) {
     Wire wire(front.port());
     wire.send(whole.substr(0, cut));
   }
-  // The one that asks, and no other.
+  // Only the /metrics request itself may remain.
   const auto is_left = [](const std::string& figures) {
     return figures.find("vow_http_connections 1\n") != std::string::npos &&
            figures.find("vow_http_requests_in_progress 1\n") != std::string::npos;

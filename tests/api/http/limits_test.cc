@@ -1,4 +1,4 @@
-// What clients that are slow, silent, many or gone cannot do: hold threads that others need.
+// Slow, silent, numerous or disconnected clients must not starve other clients.
 #include <algorithm>
 #include <thread>
 
@@ -21,7 +21,7 @@ Options few_connections() {
   return options;
 }
 
-// Polls that are never answered but by the test.
+// Holds polls open without responding.
 class SilentPolls {
  public:
   explicit SilentPolls(Front& front) : front_(front) {
@@ -46,12 +46,12 @@ class SilentPolls {
 
  private:
   Front& front_;
-  std::vector<services::PollDone> waiting_;  // used by the loop alone
+  std::vector<services::PollDone> waiting_;  // loop only
 };
 
 std::string a_poll() { return request_text("POST", "/v1/sessions/1/poll", R"({"wait_ms":60000})"); }
 
-TEST(Limits, ThousandsOfLongPollsAndSlowClientsDelayNobody) {
+TEST(Limits, LongPollsAndSlowClientsDoNotDelayOthers) {
   constexpr std::size_t polls_open = 5'000;
   constexpr std::size_t half_open = 1'000;
   Options options = test_options();
@@ -73,10 +73,10 @@ TEST(Limits, ThousandsOfLongPollsAndSlowClientsDelayNobody) {
   std::sort(ms.begin(), ms.end());
   RecordProperty("p50_ms", std::to_string(ms[100]));
   RecordProperty("p99_ms", std::to_string(ms[198]));
-  EXPECT_LT(ms[100], 50) << "half of the health checks";
+  EXPECT_LT(ms[100], 50) << "median health check latency";
 }
 
-TEST(Limits, ManyRequestsAtOnceAreAllAnswered) {
+TEST(Limits, ServesPipelinedRequests) {
   constexpr int at_once = 100;
   Front front;
   std::string many;
@@ -84,19 +84,19 @@ TEST(Limits, ManyRequestsAtOnceAreAllAnswered) {
   for (int round = 0; round < 100; ++round) {
     Wire wire(front.port());
     wire.send(many);
-    wire.send(request_text("GET", "/livez"));  // for which the loop is asked
+    wire.send(request_text("GET", "/livez"));  // requires the loop
     for (int i = 0; i < at_once; ++i) ASSERT_EQ(wire.read().status, 404) << i;
     ASSERT_EQ(wire.read().status, 200) << "round " << round;
   }
 }
 
-TEST(Limits, MetricsAreThereWhileTheLoopIsNot) {
+TEST(Limits, ServesMetricsWhileLoopIsBlocked) {
   Front front(few_connections());
   const FakeLoop::Pause pause(front.loop);
   EXPECT_THAT(front.get("/metrics").body, HasSubstr("vow_loop_answers 0\n"));
 }
 
-TEST(Limits, ALongPollEndsWithItsClient) {
+TEST(Limits, LongPollEndsOnDisconnect) {
   Front front(few_connections());
   SilentPolls polls(front);
   const auto in_progress = [&](std::string_view count) {
@@ -113,10 +113,10 @@ TEST(Limits, ALongPollEndsWithItsClient) {
   }
   const auto until = std::chrono::steady_clock::now() + soon;
   while (!in_progress("1") && std::chrono::steady_clock::now() < until) std::this_thread::yield();
-  EXPECT_TRUE(in_progress("1")) << "the one that asks";
+  EXPECT_TRUE(in_progress("1")) << "only the /metrics request should remain";
 }
 
-TEST(Limits, ARequestThatDoesNotArriveInTimeIsToldSo) {
+TEST(Limits, IncompleteRequestTimesOut) {
   Options options = few_connections();
   options.read_ms_max = 200;
   Front front(options);
@@ -126,12 +126,12 @@ TEST(Limits, ARequestThatDoesNotArriveInTimeIsToldSo) {
     wire.send(begun);
     const Reply reply = wire.read();
     EXPECT_EQ(reply.status, 408) << begun;
-    EXPECT_EQ(reply.problem(), "invalid: the whole request must arrive within 200 ms");
+    EXPECT_EQ(reply.problem(), "invalid: timed out after 200 ms while reading the request");
     EXPECT_TRUE(wire.is_closed(soon));
   }
 }
 
-TEST(Limits, DripsOfBytesDoNotProlongARequest) {
+TEST(Limits, TrickledBytesDoNotExtendDeadline) {
   Options options = few_connections();
   options.read_ms_max = 200;
   Front front(options);
@@ -145,7 +145,7 @@ TEST(Limits, DripsOfBytesDoNotProlongARequest) {
   EXPECT_LT(std::chrono::steady_clock::now() - begun, soon);
 }
 
-TEST(Limits, ConnectionsThatIdleAreClosed) {
+TEST(Limits, ClosesIdleConnections) {
   Options options = few_connections();
   options.idle_ms_max = 100;
   Front front(options);
@@ -155,7 +155,7 @@ TEST(Limits, ConnectionsThatIdleAreClosed) {
   EXPECT_TRUE(wire.is_closed(soon));
 }
 
-TEST(Limits, ClientsThatDoNotReadAreCutOff) {
+TEST(Limits, ClosesClientsThatDoNotRead) {
   Options options = few_connections();
   options.write_ms_max = 200;
   Front front(options);
@@ -168,7 +168,7 @@ TEST(Limits, ClientsThatDoNotReadAreCutOff) {
   });
   Wire wire(front.port(), 4096);
   wire.send(request_text("GET", "/v1/transactions?limit=1000"));
-  const std::string cut_off = "vow_http_connections_dropped_total{why=\"slow\"} 1\n";
+  const std::string cut_off = "vow_http_connections_dropped_total{reason=\"slow\"} 1\n";
   const auto until = std::chrono::steady_clock::now() + soon;
   std::string figures;
   while (figures.find(cut_off) == std::string::npos && std::chrono::steady_clock::now() < until) {
@@ -177,7 +177,7 @@ TEST(Limits, ClientsThatDoNotReadAreCutOff) {
   EXPECT_THAT(figures, HasSubstr(cut_off));
 }
 
-TEST(Limits, SlowClientsMakeRoomForOthers) {
+TEST(Limits, EvictsSlowClients) {
   Front front(few_connections());
   std::deque<Wire> slow;
   for (int i = 0; i < 40; ++i) {
@@ -186,11 +186,11 @@ TEST(Limits, SlowClientsMakeRoomForOthers) {
   }
   const Reply first = slow.front().read();
   EXPECT_EQ(first.status, 503);
-  EXPECT_EQ(first.problem(), "overloaded: too many connections wait for their turn: try again later");
+  EXPECT_EQ(first.problem(), "overloaded: too many connections; retry later");
   EXPECT_FALSE(slow.back().is_closed(milliseconds(0)));
 }
 
-TEST(Limits, IdleConnectionsMakeRoomBeforeBusyOnes) {
+TEST(Limits, EvictsIdleConnectionsFirst) {
   Front front(few_connections());
   SilentPolls polls(front);
   Wire busy(front.port());
@@ -203,13 +203,13 @@ TEST(Limits, IdleConnectionsMakeRoomBeforeBusyOnes) {
     EXPECT_EQ(idle.back().read().status, 200);
   }
   for (int i = 0; i < 5; ++i) EXPECT_EQ(front.get("/livez").status, 200);
-  EXPECT_TRUE(idle.front().is_closed(soon)) << "it idled for longest";
+  EXPECT_TRUE(idle.front().is_closed(soon)) << "the oldest idle connection";
   EXPECT_FALSE(busy.is_closed(milliseconds(0)));
   reading.send("\r\n");
   EXPECT_EQ(reading.read().status, 200);
 }
 
-TEST(Limits, ConnectionsAreTurnedAwayIfAllOthersWaitForAnAnswer) {
+TEST(Limits, RejectsConnectionsWhenNoneIsEvictable) {
   Options options = few_connections();
   options.connections_max = 12;
   Front front(options);
@@ -222,18 +222,18 @@ TEST(Limits, ConnectionsAreTurnedAwayIfAllOthersWaitForAnAnswer) {
   for (Wire& wire : wires) EXPECT_FALSE(wire.is_closed(milliseconds(0)));
 }
 
-TEST(Limits, ConnectionsAreTurnedAwayOnceTooManyFilesAreOpen) {
+TEST(Limits, RejectsConnectionsAtDescriptorLimit) {
   Options options = few_connections();
   options.descriptors_max = 0;
-  std::vector<std::string> lines;  // written by the one who accepts, read once that has ended
+  std::vector<std::string> lines;  // written by the server thread, read after it stops
   options.log = [&](const std::string& line) { lines.push_back(line); };
   Front front(options);
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(Wire(front.port()).is_closed(soon));
   front.stop();
-  EXPECT_THAT(lines, ::testing::ElementsAre(HasSubstr("too many files are open")));
+  EXPECT_THAT(lines, ::testing::ElementsAre(HasSubstr("too many open files")));
 }
 
-TEST(Limits, IdleConnectionsMakeRoomWhereFilesAreFew) {
+TEST(Limits, EvictsIdleConnectionsAtDescriptorLimit) {
   Options options = few_connections();
   options.connections_max = 1'000;
   options.descriptors_max = 100;
@@ -245,7 +245,7 @@ TEST(Limits, IdleConnectionsMakeRoomWhereFilesAreFew) {
   }
 }
 
-TEST(Limits, MetricsTellWhatTheProcessKnowsOfItself) {
+TEST(Limits, MetricsIncludeProcessMetrics) {
   Options options = few_connections();
   options.process_metrics = [] {
     return std::vector<services::Metric>{{"vow_open_files_max", "help", {}, {}, 7}};
@@ -254,17 +254,17 @@ TEST(Limits, MetricsTellWhatTheProcessKnowsOfItself) {
   EXPECT_THAT(front.get("/metrics").body, HasSubstr("vow_open_files_max 7\n"));
 }
 
-TEST(Limits, TooLargeABodyIsRefusedBeforeItIsRead) {
+TEST(Limits, RejectsOversizedBodyEarly) {
   Options options = few_connections();
   options.body_bytes_max = 1000;
   Front front(options);
-  const std::string sentence = "invalid: a request's body may have 1000 bytes, and this one has more";
+  const std::string sentence = "invalid: the request body exceeds the limit of 1000 bytes";
   const Reply declared = front.post("/v1/transactions", std::string(1001, ' '));
   EXPECT_EQ(declared.status, 413);
   EXPECT_EQ(declared.problem(), sentence);
   EXPECT_EQ(front.post("/v1/transactions", std::string(985, ' ') + R"({"timeout_s":1})").status, 200);
 
-  // One that sends all of it before it looks for an answer finds one, too.
+  // A client that sends the whole body before reading also gets the response.
   Wire busy(front.port());
   EXPECT_TRUE(busy.send(request_text("POST", "/v1/transactions", std::string(4'000'000, ' '))));
   EXPECT_EQ(busy.read().status, 413);
@@ -279,7 +279,7 @@ TEST(Limits, TooLargeABodyIsRefusedBeforeItIsRead) {
   EXPECT_EQ(chunked.read().status, 413);
 }
 
-TEST(Limits, StoppingTellsThoseWhoWait) {
+TEST(Limits, ShutdownRespondsToWaitingClients) {
   Front front(few_connections());
   SilentPolls polls(front);
   Wire polling(front.port());
@@ -298,21 +298,21 @@ TEST(Limits, StoppingTellsThoseWhoWait) {
   EXPECT_LT(std::chrono::steady_clock::now() - begun, milliseconds(4000));
   const Reply poll = polling.read();
   EXPECT_EQ(poll.status, 503);
-  EXPECT_THAT(poll.problem(), HasSubstr("not_ready: this node is being stopped"));
+  EXPECT_THAT(poll.problem(), HasSubstr("not_ready: this node is shutting down"));
   const Reply commit = committing.read();
   EXPECT_EQ(commit.status, 500);
   EXPECT_THAT(commit.problem(),
-              HasSubstr("unknown: this node is being stopped; it may yet carry the request out"));
+              HasSubstr("unknown: this node is shutting down; the request may still take effect"));
 }
 
-TEST(Server, SaysWhyItCannotListen) {
+TEST(Server, ReportsListenFailure) {
   Front front;
   FakeLoop loop;
   Options options = test_options();
   options.port = front.port();
   const auto taken = Server(options, loop).start();
   ASSERT_FALSE(taken.ok());
-  EXPECT_THAT(taken.error(), HasSubstr("HTTP cannot listen at 127.0.0.1:" + std::to_string(front.port())));
+  EXPECT_THAT(taken.error(), HasSubstr("cannot listen for HTTP on 127.0.0.1:" + std::to_string(front.port())));
   options.address = "no address";
   EXPECT_FALSE(Server(options, loop).start().ok());
 }

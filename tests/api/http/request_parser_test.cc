@@ -1,4 +1,4 @@
-// Requests are the same in whatever pieces they arrive.
+// Parsing must not depend on how the input is fragmented.
 #include "coordinator/api/http/request_parser.h"
 
 #include <gmock/gmock.h>
@@ -22,14 +22,14 @@ std::vector<std::string> all_in(RequestReader& reader) {
   return all;
 }
 
-TEST(RequestReader, FindsAllThatHaveArrived) {
+TEST(RequestReader, ParsesPipelinedRequests) {
   RequestReader reader(body_max);
   reader.feed(three);
   EXPECT_THAT(all_in(reader), ElementsAre("/a abc", "/b ", "/c def"));
   EXPECT_FALSE(reader.has_begun());
 }
 
-TEST(RequestReader, PutsPiecesTogether) {
+TEST(RequestReader, ReassemblesFragments) {
   for (std::size_t size = 1; size < three.size(); ++size) {
     RequestReader reader(body_max);
     std::vector<std::string> all;
@@ -41,7 +41,7 @@ TEST(RequestReader, PutsPiecesTogether) {
   }
 }
 
-TEST(RequestReader, AsksForABodyOnlyOnce) {
+TEST(RequestReader, SendsContinueOnce) {
   RequestReader reader(body_max);
   reader.feed("POST /a HTTP/1.1\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n");
   EXPECT_FALSE(reader.next());
@@ -49,7 +49,7 @@ TEST(RequestReader, AsksForABodyOnlyOnce) {
   EXPECT_FALSE(reader.wants_continue());
 }
 
-TEST(RequestReader, RefusesBodiesThatAreTooLargeBeforeTheyArrive) {
+TEST(RequestReader, RejectsOversizedBodyEarly) {
   for (const char* body : {"Content-Length: 101\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n65\r\n",
                            "Transfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\n"}) {
     RequestReader reader(body_max);
@@ -60,7 +60,7 @@ TEST(RequestReader, RefusesBodiesThatAreTooLargeBeforeTheyArrive) {
   }
 }
 
-TEST(RequestReader, RefusesHeadsThatOthersReadDifferently) {
+TEST(RequestReader, RejectsAmbiguousHeaders) {
   for (const char* lines : {"Host: x\n\nGET /b HTTP/1.1", "X: a\r\rContent-Length: 60", "no header",
                             " folded: x", "Content-Length: =?utf-8?Q?5?="}) {
     RequestReader reader(body_max);
@@ -71,7 +71,7 @@ TEST(RequestReader, RefusesHeadsThatOthersReadDifferently) {
   }
 }
 
-TEST(RequestReader, RefusesChunksThatCannotBeToldApart) {
+TEST(RequestReader, RejectsMalformedChunks) {
   for (const char* chunks : {"x\r\n", "-1\r\n", "2\r\nabc\r\n", " 2\r\nab\r\n", "0\r\nX: y\r\n\r\n"}) {
     RequestReader reader(body_max);
     reader.feed(std::string("POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n") + chunks);

@@ -1,4 +1,4 @@
-// What is wrong with a request is said in a sentence that names the field and what was expected.
+// Validation errors name the field and the expected value.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -27,7 +27,7 @@ void PrintTo(const Wrong& wrong, std::ostream* out) { *out << wrong.method << " 
 
 class WrongRequest : public ::testing::TestWithParam<Wrong> {};
 
-TEST_P(WrongRequest, IsToldWhatIsWrong) {
+TEST_P(WrongRequest, ReturnsDescriptiveError) {
   Front front;
   const Reply reply = call(front.port(), GetParam().method, GetParam().target, GetParam().body);
   EXPECT_EQ(reply.status, 400) << reply.body;
@@ -36,7 +36,7 @@ TEST_P(WrongRequest, IsToldWhatIsWrong) {
 
 std::vector<Wrong> wrong_votes() {
   const std::string votes = transaction("/votes");
-  const std::string nonces = "a whole number from 1 to 1099511627775";
+  const std::string nonces = "an integer from 1 to 1099511627775";
   const auto nonce = [&](std::string_view value) {
     return with(a_vote, ":1,", ":" + std::string(value) + ",");
   };
@@ -50,7 +50,7 @@ std::vector<Wrong> wrong_votes() {
        "enlistment"},
       {"null", "POST", votes, nonce("null"), "nonce: expected " + nonces + ", got null"},
       {"text", "POST", votes, nonce("\"7\""), "nonce: expected " + nonces + ", got \"7\""},
-      {"truth", "POST", votes, nonce("true"), "nonce: expected " + nonces + ", got true"},
+      {"boolean", "POST", votes, nonce("true"), "nonce: expected " + nonces + ", got true"},
       {"list", "POST", votes, nonce("[1]"), "nonce: expected " + nonces + ", got a list"},
       {"fraction", "POST", votes, nonce("1.5"),
        "nonce: expected " + nonces + ", got a number with a fraction or an exponent"},
@@ -67,7 +67,7 @@ std::vector<Wrong> wrong_votes() {
       {"no_choice", "POST", votes, with(a_vote, "\"prepared\"", "\"yes\""),
        "ballot: expected one of prepared, read_only, refused, got \"yes\""},
       {"bad_branch", "POST", votes, with(a_vote, "\"a\"", "\"A B\""),
-       "branch: expected a branch's name, 1 to 10 characters of a-z, 0-9, _ and -, got \"A B\""},
+       "branch: expected a branch name of 1 to 10 characters from a-z, 0-9, _ and -, got \"A B\""},
       {"empty_text", "POST", votes, with(a_vote, "\"db\"", "\"\""),
        "resource: expected a name of 1 to 64 bytes without control characters, got \"\""},
       {"long_text", "POST", votes, with(a_vote, "\"db\"", "\"" + std::string(65, 'x') + "\""),
@@ -76,7 +76,7 @@ std::vector<Wrong> wrong_votes() {
       {"twice", "POST", votes, with(a_vote, "\"branch\":\"a\"", R"("branch":"a","branch":"b")"),
        "the body is not a valid JSON object: duplicate field \"branch\""},
       {"bad_xid", "POST", "/v1/transactions/nonsense/votes", a_vote,
-       "xid: expected a transaction's xid, 40 characters of 0-9 and a-v as begin gives it, got "
+       "xid: expected a transaction ID of 40 characters from 0-9 and a-v, got "
        "\"nonsense\""},
       {"parameter", "POST", votes + "?colour=1", a_vote,
        "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, ballot, session, "
@@ -85,15 +85,15 @@ std::vector<Wrong> wrong_votes() {
 }
 
 std::vector<Wrong> others() {
-  const std::string member = R"({"node":"1","peer":"h:1","who":"a","why":"b"})";
+  const std::string member = R"({"node":"1","peer":"h:1","operator_name":"a","reason":"b"})";
   return {
       {"no_object", "POST", "/v1/transactions", "[1]",
        "the body is JSON, but not an object: expected {\"field\": value, …}"},
       {"no_timeout", "POST", "/v1/transactions", "",
-       "timeout_s: expected a whole number from 1 to 262143, got nothing: the field is missing"},
+       "timeout_s: expected an integer from 1 to 262143, got nothing: the field is missing"},
       {"within_a_list", "POST", transaction("/commit"),
        R"({"preparations":[{"branch":"a","nonce":1},{"branch":"b","nonce":-1}]})",
-       "preparations[1].nonce: expected a whole number from 0 to 1099511627775, got -1"},
+       "preparations[1].nonce: expected an integer from 0 to 1099511627775, got -1"},
       {"unknown_within", "POST", transaction("/commit"),
        R"({"preparations":[{"branch":"a","nonce":1,"nonse":2}]})",
        "preparations[0]: unknown field \"nonse\"; did you mean \"nonce\"?"},
@@ -103,37 +103,37 @@ std::vector<Wrong> others() {
        "preparations[0]: expected an object, got 3"},
       {"no_object_within", "POST", "/v1/sessions/1/reports",
        R"({"reports":[{"xid":")" + to_string(FakeCoordinator::some_xid()) +
-           R"(","preparation":7,"action":"commit","done":true}]})",
+           R"(","preparation":7,"action":"commit","completed":true}]})",
        "reports[0].preparation: expected an object, got 7"},
       {"half_a_preparation", "GET", transaction("/outcome?branch=a"), "",
        "nonce: expected both branch and nonce, or neither, got only the other"},
       {"bad_state", "GET", "/v1/transactions?state=opne", "",
-       "state: expected a transaction's state, such as open, committing or rolled_back, got \"opne\""},
+       "state: expected a transaction state such as open, committing or rolled_back, got \"opne\""},
       {"bad_limit", "GET", "/v1/transactions?limit=0", "",
-       "limit: expected a whole number from 1 to 10000, got 0"},
+       "limit: expected an integer from 1 to 10000, got 0"},
       {"twice_in_query", "GET", "/v1/transactions?limit=1&limit=2", "",
-       "\"limit\": expected it once, got it twice"},
+       "\"limit\": specified more than once"},
       {"misspelt_parameter", "GET", "/v1/transactions?resorce=a", "",
        "unknown field \"resorce\"; did you mean \"resource\"?"},
-      {"bad_truth", "GET", transaction("/outcome?involved=yes"), "",
+      {"bad_boolean", "GET", transaction("/outcome?involved=yes"), "",
        "involved: expected true or false, got \"yes\""},
       {"body_of_get", "GET", "/v1/cluster", R"({"x":1})", "unknown field \"x\"; none is expected here"},
       {"long_wait", "POST", "/v1/sessions/1/poll", R"({"wait_ms":3600001})",
-       "wait_ms: expected a whole number from 0 to 3600000, got 3600001"},
+       "wait_ms: expected an integer from 0 to 3600000, got 3600001"},
       {"node_as_number", "POST", "/v1/cluster/members", with(member, "\"1\"", "1"),
-       "node: expected a node's id, a decimal number above 0 as text, got 1"},
+       "node: expected a node ID (a positive decimal number as a string), got 1"},
       {"node_0", "POST", "/v1/cluster/members", with(member, "\"1\"", "\"0\""),
-       "node: expected a node's id, a decimal number above 0 as text, got \"0\""},
+       "node: expected a node ID (a positive decimal number as a string), got \"0\""},
       {"address", "POST", "/v1/cluster/members", with(member, "h:1", "h"),
-       "peer: expected an address, host:port, of at most 300 bytes, got \"h\""},
+       "peer: expected a host:port address of at most 300 bytes, got \"h\""},
       {"address_port", "POST", "/v1/cluster/members", with(member, "h:1", "h:65536"),
-       "peer: expected an address, host:port, of at most 300 bytes, got \"h:65536\""},
+       "peer: expected a host:port address of at most 300 bytes, got \"h:65536\""},
       {"address_too_long", "POST", "/v1/cluster/members", with(member, "h:1", std::string(299, 'h') + ":1"),
-       "peer: expected an address, host:port, of at most 300 bytes, got \"" + std::string(60, 'h') + "…\""},
+       "peer: expected a host:port address of at most 300 bytes, got \"" + std::string(60, 'h') + "…\""},
       {"field_in_query", "POST", "/v1/transactions?timeout_s=1", "",
-       "\"timeout_s\": expected it in the body, got it in the query"},
+       "\"timeout_s\": must be in the body, not in the query"},
       {"percent", "GET", "/v1/transactions?state=%zz", "",
-       "the request's target \"/v1/transactions?state=%zz\" holds a % that no two hexadecimal digits follow"},
+       "request target \"/v1/transactions?state=%zz\" has invalid percent-encoding"},
   };
 }
 
@@ -141,15 +141,15 @@ std::string name_of(const ::testing::TestParamInfo<Wrong>& info) { return info.p
 INSTANTIATE_TEST_SUITE_P(Votes, WrongRequest, ::testing::ValuesIn(wrong_votes()), name_of);
 INSTANTIATE_TEST_SUITE_P(Others, WrongRequest, ::testing::ValuesIn(others()), name_of);
 
-TEST(Requests, WithTheWrongMethodAreToldTheRightOnes) {
+TEST(Requests, WrongMethodListsAllowedMethods) {
   Front front;
   const Reply reply = front.remove("/v1/transactions");
   EXPECT_EQ(reply.status, 405);
   EXPECT_EQ(reply.headers.at("allow"), "GET, POST");
-  EXPECT_EQ(reply.problem(), "invalid: \"/v1/transactions\" does not take \"DELETE\", only GET, POST");
+  EXPECT_EQ(reply.problem(), "invalid: \"/v1/transactions\" does not support \"DELETE\"; allowed methods: GET, POST");
 }
 
-TEST(Requests, ForTheConsoleGetItsFilesAndNoOthers) {
+TEST(Requests, ServeOnlyConsoleFiles) {
   Front front;
   for (const std::string_view path : {"/", "/console/main.js"})
     EXPECT_EQ(front.get(path).status, 200) << path;
@@ -157,7 +157,7 @@ TEST(Requests, ForTheConsoleGetItsFilesAndNoOthers) {
     EXPECT_EQ(front.get(path).status, 404) << path;
 }
 
-TEST(Requests, ForNothingAreNotFound) {
+TEST(Requests, UnknownPathReturns404) {
   Front front;
   for (const std::string_view path :
        {"/console", "//", "/v1", "/v1/", "/livez/", "/v1/transactions/", "/v2/cluster"}) {
@@ -167,20 +167,20 @@ TEST(Requests, ForNothingAreNotFound) {
       continue;
     }
     EXPECT_EQ(reply.status, 404) << path;
-    EXPECT_THAT(reply.problem(), HasSubstr("/v1/openapi.json lists all there is"));
+    EXPECT_THAT(reply.problem(), HasSubstr("see /v1/openapi.json"));
   }
 }
 
-TEST(Requests, ForNoSessionAreToldWhatNamesOne) {
+TEST(Requests, RejectInvalidSessionId) {
   Front front;
   for (const std::string_view session : {"-1", "x", "99999999999999999999", "1.0", "%31x"}) {
     const Reply reply = front.post("/v1/sessions/" + std::string(session) + "/poll");
     EXPECT_EQ(reply.status, 400) << session;
-    EXPECT_THAT(reply.problem(), HasSubstr("session: expected a whole number from 0 to "));
+    EXPECT_THAT(reply.problem(), HasSubstr("session: expected an integer from 0 to "));
   }
 }
 
-TEST(Requests, ForTheHeadGetJustThat) {
+TEST(Requests, HeadOmitsBody) {
   Front front;
   Wire wire(front.port());
   wire.send("HEAD /livez HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -191,7 +191,7 @@ TEST(Requests, ForTheHeadGetJustThat) {
   EXPECT_EQ(wire.read().body, "ok\n");
 }
 
-TEST(Requests, FollowOneAnotherOnOneConnectionEvenAtOnce) {
+TEST(Requests, SupportPipelining) {
   Front front;
   Wire wire(front.port());
   const std::string begin = request_text("POST", "/v1/transactions", R"({"timeout_s":1})");
@@ -201,7 +201,7 @@ TEST(Requests, FollowOneAnotherOnOneConnectionEvenAtOnce) {
   EXPECT_EQ(wire.read().status, 200);
 }
 
-TEST(Requests, MayComeInChunks) {
+TEST(Requests, SupportChunkedEncoding) {
   Front front;
   Wire wire(front.port());
   wire.send("POST /v1/transactions HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n");
@@ -212,7 +212,7 @@ TEST(Requests, MayComeInChunks) {
   EXPECT_EQ(reply.headers.at("connection"), "Close");
 }
 
-TEST(Requests, AreAskedToGoOnWhereTheyWaitForIt) {
+TEST(Requests, SupportExpectContinue) {
   Front front;
   Wire wire(front.port());
   wire.send(
@@ -221,7 +221,7 @@ TEST(Requests, AreAskedToGoOnWhereTheyWaitForIt) {
   EXPECT_EQ(wire.read().status, 200);
 }
 
-TEST(Requests, ThatChangeSomethingAreNotTakenFromOtherPeoplesPages) {
+TEST(Requests, RejectCrossOriginWrites) {
   Front front;
   const auto from = [&](std::string_view method, std::string_view origin) {
     Wire wire(front.port());
@@ -230,7 +230,7 @@ TEST(Requests, ThatChangeSomethingAreNotTakenFromOtherPeoplesPages) {
                            "Origin: " + std::string(origin) + "\r\n"));
     return wire.read().status;
   };
-  EXPECT_EQ(from("POST", "http://localhost"), 200);  // as the header Host says
+  EXPECT_EQ(from("POST", "http://localhost"), 200);  // matches the Host header
   EXPECT_EQ(from("POST", "http://evil.example"), 400);
   EXPECT_EQ(from("POST", "null"), 400);
   EXPECT_EQ(from("GET", "http://evil.example"), 200);

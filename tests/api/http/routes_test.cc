@@ -1,4 +1,4 @@
-// Each call of the interface that HTTP offers is there, and takes all of its fields.
+// Every call with an HTTP route is served and accepts all its fields.
 #include <map>
 
 #include <fmt/format.h>
@@ -12,9 +12,9 @@ namespace vow::http {
 namespace {
 
 const std::string some_preparation = R"({"branch":"a-1","nonce":1})";
-const std::string word = R"("who":"ann","why":"disk lost")";
+const std::string word = R"("operator_name":"ann","reason":"disk lost")";
 
-// For each operation a request with all fields and parameters that it can have.
+// A request that uses every field and parameter of an operation.
 struct Example {
   std::string path;
   std::string body;
@@ -36,9 +36,9 @@ const std::map<std::string, Example>& examples() {
        {transaction("/commit"), R"({"preparations":[)" + some_preparation +
                                     R"(],"wait_finished_ms":1,"sagas":[{"saga":{"name":"trip"})" +
                                     R"(,"input":7,"owner":"5"}],"name":"order","step":{"xid":")" + xid +
-                                    R"(","branch":"-0_1","undoes":true,"output":{"room":7}}})"}},
+                                    R"(","branch":"-0_1","compensation":true,"output":{"room":7}}})"}},
       {"POST " + x + "/rollback",
-       {transaction("/rollback"), R"({"wait_finished_ms":1,"name":"order","why":"w"})"}},
+       {transaction("/rollback"), R"({"wait_finished_ms":1,"name":"order","reason":"w"})"}},
       {"GET " + x + "/outcome", {transaction("/outcome?branch=a&nonce=1&involved=true"), ""}},
       {"POST " + x + "/retry", {transaction("/retry"), "{" + word + "}"}},
       {"POST " + x + "/branches/{branch}/force",
@@ -46,31 +46,31 @@ const std::map<std::string, Example>& examples() {
       {"GET /v1/sessions", {"/v1/sessions", ""}},
       {"POST /v1/sessions",
        {"/v1/sessions",
-        R"({"process":"p","serves":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"owner":"5"})"}},
+        R"({"process":"p","resources":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"owner":"5"})"}},
       {"DELETE /v1/sessions/{session}", {"/v1/sessions/1", ""}},
       {"POST /v1/sessions/{session}/poll", {"/v1/sessions/1/poll", R"({"commands_max":1,"wait_ms":1})"}},
       {"POST /v1/sessions/{session}/reports",
        {"/v1/sessions/1/reports",
         R"({"reports":[{"xid":")" + xid + R"(","preparation":)" + some_preparation +
-            R"(,"action":"commit","done":false,"error":"e","elsewhere":true,"refused":true,"output":{"a":1}}]})"}},
+            R"(,"action":"commit","completed":false,"error":"e","reassign":true,"refused":true,"output":{"a":1}}]})"}},
       {"POST /v1/sessions/{session}/waits",
        {"/v1/sessions/1/waits",
         R"({"waits":[{"xid":")" + xid + R"(","begun_ms":1,"works_in":["a","b"],"waits_in":"c"}]})"}},
       {"POST /v1/sagas/running", {"/v1/sagas/running", R"({"xids":[")" + xid + R"("]})"}},
       {"GET /v1/history",
        {"/v1/history?id=" + xid +
-            "&kind=saga&name=n&state=done&resource=db&text=t&since_ms=1&until_ms=2&limit=3",
+            "&kind=saga&name=n&state=completed&resource=db&text=t&since_ms=1&until_ms=2&limit=3",
         ""}},
-      {"GET /v1/sagas", {"/v1/sagas?state=done&name=trip&limit=3&unfinished=true&after=" + xid, ""}},
+      {"GET /v1/sagas", {"/v1/sagas?state=completed&name=trip&limit=3&unfinished=true&after=" + xid, ""}},
       {"POST /v1/sagas/{saga}/steps",
        {"/v1/sagas/" + xid + "/steps",
-        R"({"place":0,"name":"a","call":"POST http://b/","compensate":"none","input":7,"pivot":true,"wait_ms":1})"}},
-      {"POST /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end", R"({"undo":"w"})"}},
+        R"({"index":0,"name":"a","call":"POST http://b/","compensate":"none","input":7,"pivot":true,"wait_ms":1})"}},
+      {"POST /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end", R"({"abort_reason":"w"})"}},
       {"GET /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end?wait_ms=1", ""}},
       {"GET /v1/sagas/{saga}", {"/v1/sagas/" + xid + ".1", ""}},
-      {"POST /v1/sagas/{saga}/act",
-       {"/v1/sagas/" + xid + "/act",
-        R"({"act":"skip","step":"a","output":{"b":null},"undone":false,)" + word + "}"}},
+      {"POST /v1/sagas/{saga}/actions",
+       {"/v1/sagas/" + xid + "/actions",
+        R"({"action":"skip","step":"a","output":{"b":null},"compensated":false,)" + word + "}"}},
       {"POST /v1/leases", {"/v1/leases", R"({"process":"p","ttl_ms":500})"}},
       {"POST /v1/leases/{lease}/renew", {"/v1/leases/1/renew", ""}},
       {"DELETE /v1/leases/{lease}", {"/v1/leases/1", ""}},
@@ -95,7 +95,7 @@ const std::map<std::string, Example>& examples() {
   return all;
 }
 
-TEST(Routes, AnswerEachCallWithAllThatItTakes) {
+TEST(Routes, AcceptAllFields) {
   Front front;
   front.with([](FakeCoordinator& coordinator) {
     coordinator.on_show = [](const auto& xid) {
@@ -110,9 +110,9 @@ TEST(Routes, AnswerEachCallWithAllThatItTakes) {
     if (method.verb.empty()) continue;
     ++offered;
     const std::string operation = fmt::format("{} {}", method.verb, method.path);
-    ASSERT_TRUE(examples().contains(operation)) << "this test has an example for each: " << operation;
+    ASSERT_TRUE(examples().contains(operation)) << "missing example for " << operation;
     const Example& example = examples().at(operation);
-    for (const api::Field& field : method.takes) {
+    for (const api::Field& field : method.request_fields) {
       const bool is_said = (example.path + operation + example.body).find(field.name) != std::string::npos;
       EXPECT_TRUE(is_said) << operation << ": the example has no " << field.name;
     }
@@ -122,7 +122,7 @@ TEST(Routes, AnswerEachCallWithAllThatItTakes) {
   EXPECT_EQ(offered, examples().size());
 }
 
-TEST(Routes, SayWhatTheyAre) {
+TEST(Routes, ServeOpenApiDocument) {
   Front front;
   EXPECT_EQ(front.get("/v1/openapi.json").body, api::openapi);
 }

@@ -13,7 +13,7 @@ txn::Preparation preparation(std::string_view branch, std::uint64_t nonce) {
   return {*txn::BranchName::from(branch), txn::Nonce(nonce)};
 }
 
-TEST(Sessions, AreOpenedWithWhatTheyServe) {
+TEST(Sessions, OpenPassesResources) {
   Front front;
   std::optional<services::OpenSession> heard;
   front.with([&](FakeCoordinator& coordinator) {
@@ -24,10 +24,10 @@ TEST(Sessions, AreOpenedWithWhatTheyServe) {
     };
   });
   const Reply reply = front.post(
-      "/v1/sessions", R"({"process":"pay@host","serves":[{"resource":"a","weight":3},{"resource":"b"}]})");
+      "/v1/sessions", R"({"process":"pay@host","resources":[{"resource":"a","weight":3},{"resource":"b"}]})");
   EXPECT_EQ(
       reply.body,
-      R"({"session":"5","cell":7,"incarnation":1,"term":3,"clock_ms":1700000000000,"expires_after_ms":30000,)"
+      R"({"session":"5","cluster_id":7,"incarnation":1,"term":3,"clock_ms":1700000000000,"expires_after_ms":30000,)"
       "\"timeout_s_max\":86400}\n");
   ASSERT_TRUE(heard);
   EXPECT_EQ(heard->process, "pay@host");
@@ -90,9 +90,9 @@ TEST(Sessions, ReportInBatches) {
   const Reply reply = front.post(
       "/v1/sessions/12/reports",
       R"({"reports":[{"xid":")" + xid +
-          R"(","preparation":{"branch":"a","nonce":1},"action":"commit","done":true},)" + R"({"xid":")" +
+          R"(","preparation":{"branch":"a","nonce":1},"action":"commit","completed":true},)" + R"({"xid":")" +
           xid +
-          R"(","preparation":{"branch":"b","nonce":0},"action":"prepare","done":false,"error":"lost","elsewhere":true}]})");
+          R"(","preparation":{"branch":"b","nonce":0},"action":"prepare","completed":false,"error":"lost","reassign":true}]})");
   EXPECT_EQ(reply.body, "{}\n");
   ASSERT_EQ(heard.size(), 2u);
   EXPECT_EQ(heard[0].first, txn::SessionNumber(12));
@@ -119,8 +119,8 @@ TEST(Sessions, AreListed) {
   });
   EXPECT_EQ(
       front.get("/v1/sessions").body,
-      R"({"node":"18000000000000000001","leading":true,"sessions":[{"session":"5","process":"pay@host",)"
-      R"("silent_ms":10,"polling":true,"serves":[{"resource":"db","weight":2}],"serves_left_out":0,"in_flight":3,"queued":4}]})"
+      R"({"node":"18000000000000000001","is_leader":true,"sessions":[{"session":"5","process":"pay@host",)"
+      R"("idle_ms":10,"polling":true,"resources":[{"resource":"db","weight":2}],"serves_left_out":0,"in_flight":3,"queued":4}]})"
       "\n");
 }
 
@@ -138,10 +138,10 @@ TEST(Resources, AreListed) {
   EXPECT_THAT(
       front.get("/v1/resources").body,
       HasSubstr(
-          R"("resources":[{"resource":"db","instances":1,"backlog":2,"failing":3,"oldest_ms":4,"done":5,)"));
+          R"("resources":[{"resource":"db","instances":1,"backlog":2,"failing":3,"oldest_ms":4,"completed":5,)"));
 }
 
-TEST(Problems, HaveAStatusEach) {
+TEST(HttpErrors, MapToHttpStatuses) {
   const std::vector<std::pair<Problem::Code, int>> statuses{
       {Problem::Code::ask_leader, 421}, {Problem::Code::not_ready, 503},  {Problem::Code::overloaded, 503},
       {Problem::Code::invalid, 400},    {Problem::Code::no_session, 410}, {Problem::Code::not_found, 404},
@@ -153,29 +153,29 @@ TEST(Problems, HaveAStatusEach) {
     const int status = each.second;
     front.with([&](FakeCoordinator& coordinator) {
       coordinator.on_poll = [&](const auto&, const services::PollDone& done) {
-        done(Failure{Problem{.code = code, .what = "so it is", .leader = "a client address"}});
+        done(Failure{Problem{.code = code, .what = "test message", .leader = "a client address"}});
       };
     });
     const Reply reply = front.post("/v1/sessions/1/poll");
     EXPECT_EQ(reply.status, status);
-    EXPECT_EQ(reply.problem(), std::string(name(code)) + ": so it is");
+    EXPECT_EQ(reply.problem(), std::string(name(code)) + ": test message");
     EXPECT_EQ(reply.headers.contains("retry-after"), status == 503);
-    // The leader's HTTP address, where that is of use.
+    // Only errors that the leader could avoid include its HTTP address.
     const bool helps = code == Problem::Code::ask_leader || code == Problem::Code::not_ready;
     EXPECT_EQ(reply.member("leader_http"), helps ? "10.0.0.1:7480" : "(none)");
   }
 }
 
-TEST(Problems, OfALoopThatTakesNothingAreOverload) {
+TEST(HttpErrors, FullLoopQueueIsOverloaded) {
   Front front;
   front.loop.refuse_everything(true);
   const Reply reply = front.post(transaction("/rollback"));
   EXPECT_EQ(reply.status, 503);
   EXPECT_THAT(reply.problem(),
-              HasSubstr("overloaded: too many requests wait for this node; this one was not carried out"));
+              HasSubstr("overloaded: too many pending requests; this request was not executed"));
 }
 
-TEST(Problems, OfALoopThatIsSilentLeaveWritesUnknownAndQuestionsUnanswered) {
+TEST(HttpErrors, TimeoutIsUnknownForWritesAndNotReadyForReads) {
   Options options = test_options();
   options.answer_ms_max = 50;
   Front front(options);
@@ -183,10 +183,10 @@ TEST(Problems, OfALoopThatIsSilentLeaveWritesUnknownAndQuestionsUnanswered) {
   const Reply write = front.post(transaction("/rollback"));
   EXPECT_EQ(write.status, 500);
   EXPECT_THAT(write.problem(),
-              HasSubstr("unknown: this node did not answer in time; it may yet carry the request out"));
+              HasSubstr("unknown: the node timed out; the request may still take effect"));
   const Reply question = front.get(transaction("/outcome"));
   EXPECT_EQ(question.status, 503);
-  EXPECT_THAT(question.problem(), HasSubstr("not_ready: this node did not answer in time: try again"));
+  EXPECT_THAT(question.problem(), HasSubstr("not_ready: the node timed out; retry"));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// A real node that leads by itself, with one learner that never answers: for what is shown of a cluster.
+// A real single-voter node with one unresponsive learner, for testing the cluster view.
 #pragma once
 
 #include <deque>
@@ -21,7 +21,7 @@ class LoneNode {
   }
 
   [[nodiscard]] const node::Node& node() const { return node_; }
-  // Hears of a later term, and who leads in it.
+  // Makes the node a follower of `leader` in a later term.
   void follow(NodeId leader) {
     const Term term = node_.raft().term().next();
     node_.receive(node::PeerMessage(

@@ -12,7 +12,7 @@ using txn::Verdict;
 
 txn::BranchName branch(std::string_view name) { return *txn::BranchName::from(name); }
 
-TEST(Transactions, AreBegunByACall) {
+TEST(Transactions, BeginReturnsXid) {
   Front front;
   std::uint32_t timeout_s = 0;
   front.with([&](FakeCoordinator& coordinator) {
@@ -27,7 +27,7 @@ TEST(Transactions, AreBegunByACall) {
   EXPECT_EQ(timeout_s, 30u);
 }
 
-TEST(Transactions, TakeVotesAsTheyAreGiven) {
+TEST(Transactions, VotePassesAllFields) {
   Front front;
   std::optional<txn::Vote> heard;
   front.with([&](FakeCoordinator& coordinator) {
@@ -50,7 +50,7 @@ TEST(Transactions, TakeVotesAsTheyAreGiven) {
   EXPECT_EQ(heard->enlistment, UINT64_MAX);
 }
 
-TEST(Transactions, TakeEnlistments) {
+TEST(Transactions, EnlistPassesAllFields) {
   Front front;
   std::optional<txn::Enlistment> heard;
   front.with([&](FakeCoordinator& coordinator) {
@@ -61,7 +61,7 @@ TEST(Transactions, TakeEnlistments) {
   });
   const Reply reply = front.post(transaction("/enlistments"),
                                  R"({"branch":"b","resource":"db","session":7,"enlistment":99})");
-  EXPECT_EQ(reply.member("verdict"), "taken");
+  EXPECT_EQ(reply.member("verdict"), "accepted");
   ASSERT_TRUE(heard);
   EXPECT_EQ(heard->branch, branch("b"));
   EXPECT_EQ(heard->resource, "db");
@@ -69,7 +69,7 @@ TEST(Transactions, TakeEnlistments) {
   EXPECT_EQ(heard->enlistment, 99u);
 }
 
-TEST(Transactions, CommitNamesItsPreparationsAndWaitsForTheAnswer) {
+TEST(Transactions, CommitWaitsForDecision) {
   Front front;
   std::promise<services::AnswerDone> asked;
   std::optional<services::Commit> heard;
@@ -97,10 +97,10 @@ TEST(Transactions, RollbackNeedsNoBody) {
   const Reply reply = front.post(transaction("/rollback"));
   EXPECT_EQ(reply.status, 200);
   EXPECT_EQ(reply.member("verdict"), "rolled_back");
-  EXPECT_EQ(reply.member("reason"), "asked");
+  EXPECT_EQ(reply.member("reason"), "requested");
 }
 
-TEST(Transactions, OutcomeSettlesNothingUnlessTheAskerIsInvolved) {
+TEST(Transactions, OutcomePassesInvolvedFlag) {
   Front front;
   std::vector<std::pair<std::optional<txn::Preparation>, txn::Asker>> heard;
   front.with([&](FakeCoordinator& coordinator) {
@@ -118,7 +118,7 @@ TEST(Transactions, OutcomeSettlesNothingUnlessTheAskerIsInvolved) {
   EXPECT_EQ(heard[1].second, txn::Asker::involved);
 }
 
-TEST(Transactions, AVerdictOfTheLeaderIsAskedForThere) {
+TEST(Transactions, NotLeaderVerdictReturns421) {
   Front front;
   front.with([&](FakeCoordinator& coordinator) {
     coordinator.on_outcome = [](const auto&, const auto&, auto) {
@@ -132,7 +132,7 @@ TEST(Transactions, AVerdictOfTheLeaderIsAskedForThere) {
   EXPECT_EQ(reply.member("leader_http"), "10.0.0.2:7480");
 }
 
-TEST(Transactions, EveryVerdictAndReasonGoesByItsName) {
+TEST(Transactions, VerdictsAndReasonsAreEncodedByName) {
   Front front;
   for (int verdict = 1; verdict <= 12; ++verdict) {
     if (static_cast<Verdict>(verdict) == Verdict::ask_leader) continue;
@@ -161,21 +161,21 @@ TEST(Transactions, AreListedByStateAndResource) {
   const Reply reply = front.get("/v1/transactions?state=open&resource=payments%20db&limit=3");
   EXPECT_EQ(reply.status, 200);
   EXPECT_EQ(reply.member("node"), "18000000000000000001");
-  EXPECT_EQ(reply.member("leading"), "true");
+  EXPECT_EQ(reply.member("is_leader"), "true");
   EXPECT_EQ(reply.json()->getArray("transactions")->size(), 1u);
   EXPECT_EQ(heard->state, "open");
   EXPECT_EQ(heard->resource, "payments db");
   EXPECT_EQ(heard->limit, 3u);
 }
 
-TEST(Transactions, ShowWhatTheyWaitFor) {
+TEST(Transactions, ShowIncludesBranchDetails) {
   Front front;
   front.with([&](FakeCoordinator& coordinator) {
     coordinator.on_show = [](const auto& xid) {
       services::TransactionShown shown;
       shown.xid = to_string(xid);
       shown.state = "committing";
-      shown.waiting_for = "payments-db: it does not answer";
+      shown.waiting_for = "payments-db: not responding";
       services::BranchShown& branch = shown.branches.emplace_back();
       branch.branch = "a";
       branch.nonce = 3;
@@ -195,18 +195,18 @@ TEST(Transactions, ShowWhatTheyWaitFor) {
   });
   EXPECT_THAT(
       front.get(transaction()).body,
-      HasSubstr(R"("branches":[{"branch":"a","nonce":3,"resource":"payments-db","standing":"prepared",)"
+      HasSubstr(R"("branches":[{"branch":"a","nonce":3,"resource":"payments-db","state":"prepared",)"
                 R"("attempts":4,"last_error":"not UTF-8: )"
                 "\xef\xbf\xbd"
                 R"(, \"quoted\"\n","next_attempt_in_ms":5,"voted_ms":0,"confirmed_ms":0}],)"
-                R"("forced":[{"branch":"b","committed":true,"at_ms":6,"who":"ann","why":"disk lost"}])"));
+                R"("forced":[{"branch":"b","committed":true,"at_ms":6,"operator_name":"ann","reason":"disk lost"}])"));
 }
 
-TEST(Transactions, ThatNobodyKnowsAreNotFound) {
+TEST(Transactions, UnknownXidReturns404) {
   Front front;
   const Reply reply = front.get(transaction());
   EXPECT_EQ(reply.status, 404);
-  EXPECT_THAT(reply.problem(), HasSubstr("not_found: this node has nothing to show of"));
+  EXPECT_THAT(reply.problem(), HasSubstr("not_found: no details for transaction"));
 }
 
 }  // namespace

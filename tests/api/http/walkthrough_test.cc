@@ -1,4 +1,4 @@
-// Runs the lines that coordinator/api/http/README.md asks its reader to type.
+// Runs the curl example in coordinator/api/http/README.md.
 #include <array>
 #include <cstdio>
 #include <fstream>
@@ -29,7 +29,7 @@ struct Ran {
   std::string output;
 };
 
-// With a bound on its time.
+// Runs the script with a 30 s timeout.
 Ran run_shell(const std::string& script, std::uint16_t port) {
   const vow::testing::TemporaryDirectory folder;
   const std::string path = folder.path() + "/walkthrough.sh";
@@ -45,7 +45,7 @@ Ran run_shell(const std::string& script, std::uint16_t port) {
   return ran;
 }
 
-// One branch through its life: voted, decided, commanded, confirmed.
+// Scripts the life cycle of one branch: vote, decision, command, confirmation.
 void act_out_one_transaction(FakeCoordinator& coordinator) {
   struct Life {
     std::optional<txn::Vote> vote;
@@ -78,14 +78,14 @@ void act_out_one_transaction(FakeCoordinator& coordinator) {
   };
 }
 
-TEST(Walkthrough, TheReadmesTransactionCommits) {
+TEST(Walkthrough, ReadmeExampleCommits) {
   Front front;
   front.with(act_out_one_transaction);
   const Ran ran = run_shell(shell_in_readme(), front.port());
   const std::string xid = to_string(FakeCoordinator::some_xid());
   EXPECT_EQ(ran.status, 0) << ran.output;
   EXPECT_EQ(ran.output,
-            "{\"verdict\":\"taken\",\"reason\":\"none\",\"unfinished\":0}\n"
+            "{\"verdict\":\"accepted\",\"reason\":\"none\",\"unfinished\":0}\n"
             "{\"verdict\":\"committed\",\"reason\":\"none\",\"unfinished\":1}\n"
             "{\"clock_ms\":1,\"term\":3,\"commands\":[{\"action\":\"commit\",\"xid\":\"" +
                 xid +
@@ -95,16 +95,16 @@ TEST(Walkthrough, TheReadmesTransactionCommits) {
                 "{\"verdict\":\"committed\",\"reason\":\"none\",\"unfinished\":0}\n");
 }
 
-TEST(Walkthrough, ALineThatFailsFailsTheWhole) {
+TEST(Walkthrough, FailsIfACommandFails) {
   Front front;
   front.with([](FakeCoordinator& coordinator) {
     coordinator.on_open_session = [](const auto&) {
       return Failure{services::Problem{
-          .code = services::Problem::Code::not_ready, .what = "nobody leads", .leader = {}}};
+          .code = services::Problem::Code::not_ready, .what = "no leader", .leader = {}}};
     };
     coordinator.on_begin = [](auto) {
       return Failure{services::Problem{
-          .code = services::Problem::Code::not_ready, .what = "nobody leads", .leader = {}}};
+          .code = services::Problem::Code::not_ready, .what = "no leader", .leader = {}}};
     };
   });
   const Ran ran = run_shell("set -o pipefail\n" + shell_in_readme(), front.port());

@@ -25,7 +25,7 @@ Poco::JSON::Object::Ptr Reply::json() const {
   return parser.parse(body).extract<Poco::JSON::Object::Ptr>();
 }
 
-std::string Reply::problem() const { return fmt::format("{}: {}", member("code"), member("why")); }
+std::string Reply::problem() const { return fmt::format("{}: {}", member("code"), member("message")); }
 
 std::string Reply::member(const std::string& name) const {
   const auto value = json()->get(name);
@@ -41,7 +41,7 @@ Wire::Wire(std::uint16_t port, int receive_bytes)
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   if (::connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
     ::close(socket_);
-    throw std::runtime_error(fmt::format("no connection to 127.0.0.1:{}", port));
+    throw std::runtime_error(fmt::format("cannot connect to 127.0.0.1:{}", port));
   }
 }
 

@@ -1,4 +1,4 @@
-// A client's side of a connection, byte by byte: well-behaved or not. Everything it waits for is bounded.
+// A raw HTTP client connection that can send malformed input. All waits have timeouts.
 #pragma once
 
 #include <chrono>
@@ -13,37 +13,37 @@
 namespace vow::http {
 
 struct Reply {
-  int status = 0;                              // 0: the server closed the connection without a word
+  int status = 0;                              // 0 if the server closed without responding
   std::map<std::string, std::string> headers;  // by lower-case name
   std::string body;
 
   [[nodiscard]] Poco::JSON::Object::Ptr json() const;
-  // Of an error: its code, a colon, and what is wrong.
+  // Returns "code: message" of an error response.
   [[nodiscard]] std::string problem() const;
-  // A member of the body that is a text or a number, as text.
+  // Returns a string or number member of the body as a string.
   [[nodiscard]] std::string member(const std::string& name) const;
 };
 
 class Wire {
  public:
-  // `receive_bytes`: a small window, for one that does not read.
+  // A nonzero `receive_bytes` shrinks the receive buffer, to simulate a client that does not read.
   explicit Wire(std::uint16_t port, int receive_bytes = 0);
   ~Wire();
   Wire(const Wire&) = delete;
   Wire& operator=(const Wire&) = delete;
 
-  // False if the server has closed the connection.
+  // Returns false if the server has closed the connection.
   bool send(std::string_view bytes);
-  // No more will come from this side.
+  // Sends EOF.
   void finish();
   [[nodiscard]] Reply read(bool is_head = false);
-  // Whether the server has nothing to say and closes within this time.
+  // Returns true if the server closes the connection within the timeout without sending data.
   [[nodiscard]] bool is_closed(std::chrono::milliseconds within);
-  // Whether the server has said something.
+  // Returns true if data is available to read.
   [[nodiscard]] bool has_something();
 
  private:
-  // False at the end, or if nothing comes in time.
+  // Returns false on EOF or timeout.
   bool receive(std::chrono::milliseconds within);
   [[nodiscard]] std::optional<std::string> take_until(std::string_view end);
 
@@ -51,7 +51,7 @@ class Wire {
   std::string received_;
 };
 
-// One request on a connection of its own.
+// Sends one request on a new connection.
 [[nodiscard]] Reply call(std::uint16_t port, std::string_view method, std::string_view target,
                          std::string_view body = "");
 [[nodiscard]] std::string request_text(std::string_view method, std::string_view target,

@@ -1,4 +1,4 @@
-// When a connection closes, the coordinator is told which sessions polled over it.
+// When a connection closes, the coordinator is notified of the sessions that polled over it.
 #include <future>
 
 #include <gmock/gmock.h>
@@ -17,12 +17,12 @@ using ::testing::Ne;
 using ::testing::Not;
 using ::testing::UnorderedElementsAre;
 
-TEST(ClosedConnection, CutsOffTheSessionsThatPolledOverIt) {
+TEST(ClosedConnection, DisconnectsItsSessions) {
   Served served;
   std::vector<std::uint64_t> over;
   std::promise<std::pair<txn::SessionNumber, std::uint64_t>> cut_off;
   std::promise<void> has_both;
-  served.coordinator.on_poll = [&](const services::Poll& poll, const services::PollDone&) {  // held for ever
+  served.coordinator.on_poll = [&](const services::Poll& poll, const services::PollDone&) {  // never responds
     over.push_back(poll.over);
     if (over.size() == 2) has_both.set_value();
   };
@@ -50,7 +50,7 @@ TEST(ClosedConnection, CutsOffTheSessionsThatPolledOverIt) {
   EXPECT_THAT(over, Not(Contains(0u)));
 }
 
-TEST(ClosedConnection, CutsOffASessionAfterItsLastPoll) {
+TEST(ClosedConnection, DisconnectFollowsLastPoll) {
   Served served;
   std::vector<std::string> heard;
   std::promise<void> is_over;
@@ -63,7 +63,7 @@ TEST(ClosedConnection, CutsOffASessionAfterItsLastPoll) {
   };
   served.start();
   RawSocket::connect(served.port)
-      .send(a_poll(1, 14) + framed("no message"));  // which closes it, in the same turn
+      .send(a_poll(1, 14) + framed("no message"));  // the malformed frame closes the connection
   ASSERT_EQ(is_over.get_future().wait_for(5s), std::future_status::ready);
   EXPECT_THAT(heard, ElementsAre("poll of 14", "end of 14"));
 }

@@ -1,4 +1,4 @@
-// What clients ask over the wire reaches the coordinator, and what it answers reaches them.
+// Thrift requests reach the coordinator, and its responses reach the client.
 #include "coordinator/api/thrift/handler.h"
 
 #include <atomic>
@@ -19,14 +19,14 @@ using ::testing::SizeIs;
 using txn::Reason;
 using txn::Verdict;
 
-TEST(Handler, AnswersPingWithoutTheLoop) {
+TEST(Handler, PingBypassesLoop) {
   Served served;
   served.start();
   served.loop.stop();
   EXPECT_TRUE(served.client->ping({}, 5s).ok());
 }
 
-TEST(Handler, CarriesAVoteWithAllThatIsInIt) {
+TEST(Handler, PassesVote) {
   Served served;
   txn::Vote seen;
   served.coordinator.on_vote = [&](const txn::Vote& vote) {
@@ -51,7 +51,7 @@ TEST(Handler, CarriesAVoteWithAllThatIsInIt) {
   EXPECT_EQ(seen.enlistment, static_cast<std::uint64_t>(-17));
 }
 
-TEST(Handler, CarriesAnEnlistment) {
+TEST(Handler, PassesEnlistment) {
   Served served;
   txn::Enlistment seen;
   served.coordinator.on_enlist = [&](const txn::Enlistment& enlistment) {
@@ -73,7 +73,7 @@ TEST(Handler, CarriesAnEnlistment) {
   EXPECT_EQ(seen.enlistment, 77u);
 }
 
-TEST(Handler, CarriesACommitAndItsLaterAnswer) {
+TEST(Handler, PassesCommitAndDeferredResponse) {
   Served served;
   services::Commit seen;
   services::AnswerDone later;
@@ -81,7 +81,7 @@ TEST(Handler, CarriesACommitAndItsLaterAnswer) {
     seen = std::move(commit);
     later = std::move(done);
   };
-  // The next call answers the one before it.
+  // The begin call completes the pending commit.
   served.coordinator.on_begin = [&](std::uint32_t) -> Result<services::Begun, services::Problem> {
     later({Verdict::committed, Reason::none, 2});
     return services::Begun{some_xid(9)};
@@ -105,7 +105,7 @@ TEST(Handler, CarriesACommitAndItsLaterAnswer) {
   EXPECT_EQ(seen.wait_finished_ms, 250u);
 }
 
-TEST(Handler, CarriesRollbackAndQuestions) {
+TEST(Handler, PassesRollbackAndOutcome) {
   Served served;
   std::uint32_t waited = 0;
   served.coordinator.on_rollback = [&](const txn::Xid&, std::uint32_t wait_ms, services::AnswerDone done) {
@@ -140,7 +140,7 @@ TEST(Handler, CarriesRollbackAndQuestions) {
   EXPECT_EQ(asker, txn::Asker::involved);
 }
 
-TEST(Handler, CarriesSessions) {
+TEST(Handler, PassesSessionCalls) {
   Served served;
   services::OpenSession seen;
   txn::SessionNumber closed;
@@ -174,7 +174,7 @@ TEST(Handler, CarriesSessions) {
   EXPECT_EQ(closed, txn::SessionNumber(12));
 }
 
-TEST(Handler, CarriesPollsAndReports) {
+TEST(Handler, PassesPollsAndReports) {
   Served served;
   served.coordinator.on_poll = [&](const services::Poll& poll, services::PollDone done) {
     EXPECT_EQ(poll.session, txn::SessionNumber(12));
@@ -222,7 +222,7 @@ TEST(Handler, CarriesPollsAndReports) {
   EXPECT_FALSE(reported[0].done);
 }
 
-TEST(Handler, AnswersManyInTheOrderOfTheRequestsWhenTheLastIsKnown) {
+TEST(Handler, BatchResponsesKeepRequestOrder) {
   Served served;
   std::vector<std::pair<std::uint32_t, services::AnswerDone>> waiting;
   served.coordinator.on_commit = [&](const services::Commit& commit, services::AnswerDone done) {
@@ -241,11 +241,11 @@ TEST(Handler, AnswersManyInTheOrderOfTheRequestsWhenTheLastIsKnown) {
   EXPECT_EQ((*answers)[0].unfinished, 0);
   EXPECT_EQ((*answers)[1].unfinished, 1);
   EXPECT_EQ((*answers)[2].verdict, wire::Verdict::invalid);
-  EXPECT_THAT((*answers)[2].why, HasSubstr("xid: expected a transaction's xid"));
+  EXPECT_THAT((*answers)[2].why, HasSubstr("xid: expected a transaction ID"));
   EXPECT_EQ((*answers)[3].unfinished, 3);
 }
 
-TEST(Handler, AnswersManyVotesEnlistmentsRollbacksAndQuestions) {
+TEST(Handler, SupportsAllBatchCalls) {
   Served served;
   served.start();
   EXPECT_THAT(*served.client->votes({some_vote(1), some_vote(2)}, 5s), SizeIs(2));
@@ -263,7 +263,7 @@ TEST(Handler, AnswersManyVotesEnlistmentsRollbacksAndQuestions) {
   EXPECT_THAT(*served.client->votes({}, 5s), SizeIs(0));
 }
 
-TEST(Handler, SaysWhatIsWrongWithARequestAndAsksNobody) {
+TEST(Handler, RejectsInvalidRequestBeforeExecuting) {
   Served served;
   std::atomic<int> asked = 0;
   served.coordinator.on_vote = [&](const txn::Vote&) {
@@ -281,17 +281,17 @@ TEST(Handler, SaysWhatIsWrongWithARequestAndAsksNobody) {
   EXPECT_THAT(
       why([](wire::Vote& v) { v.xid = "x\n"; }),
       HasSubstr(
-          R"(xid: expected a transaction's xid, 40 characters of 0-9 and a-v as begin gives it, got "x?")"));
+          R"(xid: expected a transaction ID of 40 characters from 0-9 and a-v, got "x?")"));
   EXPECT_THAT(why([](wire::Vote& v) { v.xid = std::string(5000, 'x'); }), SizeIs(::testing::Lt(250)));
-  EXPECT_THAT(why([](wire::Vote& v) { v.branch = "Upper"; }), HasSubstr("branch: expected a branch's name"));
+  EXPECT_THAT(why([](wire::Vote& v) { v.branch = "Upper"; }), HasSubstr("branch: expected a branch name"));
   EXPECT_THAT(why([](wire::Vote& v) { v.nonce = 0; }),
-              HasSubstr("nonce: expected a whole number from 1 to 1099511627775, got 0"));
+              HasSubstr("nonce: expected an integer from 1 to 1099511627775, got 0"));
   EXPECT_THAT(why([](wire::Vote& v) { v.nonce = 1ll << 40; }), HasSubstr("nonce: "));
   EXPECT_THAT(why([](wire::Vote& v) { v.resource.clear(); }),
               HasSubstr("resource: expected a name of 1 to 64 bytes"));
   EXPECT_THAT(why([](wire::Vote& v) { v.resource = std::string(65, 'r'); }), HasSubstr("resource: "));
   EXPECT_THAT(why([](wire::Vote& v) { v.resource = "a\nb"; }), HasSubstr("without control characters"));
-  EXPECT_THAT(why([](wire::Vote& v) { v.session = -1; }), HasSubstr("session: expected a whole number"));
+  EXPECT_THAT(why([](wire::Vote& v) { v.session = -1; }), HasSubstr("session: expected an integer"));
   EXPECT_THAT(why([](wire::Vote& v) { v.ballot = static_cast<wire::Ballot::type>(9); }),
               HasSubstr("ballot: expected one of prepared, read_only, refused, got 9"));
   EXPECT_EQ(asked, 0);
@@ -300,7 +300,7 @@ TEST(Handler, SaysWhatIsWrongWithARequestAndAsksNobody) {
   ASSERT_FALSE(begun.ok());
   ASSERT_NE(begun.error().problem(), nullptr);
   EXPECT_EQ(begun.error().problem()->code, wire::ProblemCode::invalid);
-  EXPECT_THAT(begun.error().text(), HasSubstr("timeout_s: expected a whole number from 1 to 262143, got 0"));
+  EXPECT_THAT(begun.error().text(), HasSubstr("timeout_s: expected an integer from 1 to 262143, got 0"));
 }
 
 TEST(Handler, ValidatesEveryKindOfRequest) {
@@ -314,15 +314,15 @@ TEST(Handler, ValidatesEveryKindOfRequest) {
   commit.xid = some_vote().xid;
   commit.preparations = {some_preparation(), {}};
   EXPECT_THAT(served.client->commit(commit, 5s)->why,
-              HasSubstr("preparations[1].branch: expected a branch's name"));
+              HasSubstr("preparations[1].branch: expected a branch name"));
   wire::OpenSession open;
   open.process = std::string(257, 'p');
   EXPECT_THAT(served.client->open_session(open, 5s).error().text(),
-              HasSubstr("process: expected a text of 1 to 256 bytes"));
+              HasSubstr("process: expected a string of 1 to 256 bytes"));
   open.process = "p";
   open.serves.resize(1);
   EXPECT_THAT(served.client->open_session(open, 5s).error().text(),
-              HasSubstr("serves[0].resource: expected"));
+              HasSubstr("resources[0].resource: expected"));
   wire::CloseSession close;
   close.session = -1;
   EXPECT_THAT(served.client->close_session(close, 5s).error().text(), HasSubstr("session: "));
@@ -335,7 +335,7 @@ TEST(Handler, ValidatesEveryKindOfRequest) {
   EXPECT_EQ(served.loop.tasks_run(), 0u);
 }
 
-TEST(Handler, LetsOperatorsActOnlyWhereThatIsAllowed) {
+TEST(Handler, AdminActionsRequireAllowAdmin) {
   for (const bool is_allowed : {false, true}) {
     std::vector<std::string> acts;
     Served served({}, {.limits = {},
@@ -363,7 +363,7 @@ TEST(Handler, LetsOperatorsActOnlyWhereThatIsAllowed) {
   }
 }
 
-TEST(Handler, PassesProblemsOnAndNamesTheLeader) {
+TEST(Handler, ErrorsIncludeLeaderAddress) {
   Served served;
   served.coordinator.leader_at.client = "node-2:7400";
   served.coordinator.on_vote = [](const txn::Vote&) { return txn::Answer{Verdict::ask_leader}; };
@@ -381,7 +381,7 @@ TEST(Handler, PassesProblemsOnAndNamesTheLeader) {
   EXPECT_EQ(polled.error().problem()->leader, "node-3:7400");
 }
 
-TEST(Handler, TellsEachCallThatTheLoopRefusesThatItIsOverloaded) {
+TEST(Handler, FullLoopQueueIsOverloaded) {
   Served served({}, {}, /*tasks_max=*/0);
   served.start();
   EXPECT_EQ(served.client->vote(some_vote(), 5s)->verdict, wire::Verdict::overloaded);
@@ -394,9 +394,9 @@ TEST(Handler, TellsEachCallThatTheLoopRefusesThatItIsOverloaded) {
   EXPECT_EQ(served.server->figures().calls_in_flight, 0u);
 }
 
-TEST(Handler, BoundsTheCallsThatWait) {
+TEST(Handler, LimitsPendingCalls) {
   Served served({}, {.limits = {}, .waiting_max = 2});
-  served.coordinator.on_poll = [](const auto&, const auto&) {};  // for ever
+  served.coordinator.on_poll = [](const auto&, const auto&) {};  // never responds
   served.start();
   const auto poll = [&](std::size_t nth) {
     served.client->poll({}, 60s, [](const auto&) {});
@@ -408,14 +408,14 @@ TEST(Handler, BoundsTheCallsThatWait) {
   EXPECT_EQ(served.client->vote(some_vote(), 5s)->verdict, wire::Verdict::overloaded);
 }
 
-TEST(Handler, CrossesToTheLoopOnceForABurst) {
+TEST(Handler, PostsOneTaskPerBurst) {
   Served served;
   served.start();
   ASSERT_TRUE(served.client->ping({}, 5s).ok());
   constexpr int calls = 200;
   std::atomic<int> answered = 0;
   std::promise<void> all;
-  // From the reactor's thread, so that they leave together.
+  // Send from the reactor thread so that the calls are written together.
   served.client->ping({}, 5s, [&](const auto&) {
     for (int i = 0; i < calls; ++i)
       served.client->vote(some_vote(), 5s, [&](const auto& answer) {
@@ -427,7 +427,7 @@ TEST(Handler, CrossesToTheLoopOnceForABurst) {
   EXPECT_LT(served.loop.tasks_run(), 10u);
 }
 
-TEST(Handler, AnswersACallOfANewerClientAndLetsTheConnectionLive) {
+TEST(Handler, UnknownMethodKeepsConnectionOpen) {
   Served served;
   served.start();
   std::optional<CallFailure> failure;
@@ -437,12 +437,12 @@ TEST(Handler, AnswersACallOfANewerClientAndLetsTheConnectionLive) {
   served.channel->call_and_wait(CallFrame::encode("teleport", NoArguments()), 5s,
                                 [&](const CallOutcome& outcome) { failure = *outcome.failure; });
   EXPECT_EQ(failure->kind, CallFailure::Kind::refused);
-  EXPECT_THAT(failure->what, HasSubstr("knows no call 'teleport'"));
+  EXPECT_THAT(failure->what, HasSubstr("unknown method 'teleport'"));
   EXPECT_TRUE(served.client->ping({}, 5s).ok());
   EXPECT_EQ(served.server->figures().accepted, 1u);
 }
 
-TEST(Handler, ForgetsAnswersWhoseConnectionIsGone) {
+TEST(Handler, DropsResponsesForClosedConnections) {
   Served served;
   services::PollDone later;
   served.coordinator.on_poll = [&](const auto&, services::PollDone done) { later = std::move(done); };
@@ -460,7 +460,7 @@ TEST(Handler, ForgetsAnswersWhoseConnectionIsGone) {
   EXPECT_EQ(served.server->figures().calls_in_flight, 0u);
 }
 
-TEST(Handler, MayBeGoneBeforeTheLastAnswer) {
+TEST(Handler, ResponsesMayOutliveHandler) {
   Served served;
   services::PollDone later;
   served.coordinator.on_poll = [&](const auto&, services::PollDone done) { later = std::move(done); };
@@ -468,7 +468,7 @@ TEST(Handler, MayBeGoneBeforeTheLastAnswer) {
   std::promise<void> failed;
   served.client->poll({}, 60s, [&](const auto&) { failed.set_value(); });
   ASSERT_TRUE(eventually([&] { return served.loop.tasks_run() == 1; }));
-  served.server.reset();  // and with it the last owner of the handler
+  served.server.reset();  // destroys the handler
   failed.get_future().wait();
   std::promise<void> answered;
   ASSERT_TRUE(served.loop.post([&](auto&) { later(services::Polled{}); }));

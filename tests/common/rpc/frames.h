@@ -10,7 +10,7 @@
 namespace vow::rpc {
 
 inline std::string a_ping(std::int32_t seqid = 1) {
-  const wire::Nothing nothing;
+  const wire::Done nothing;
   wire::Coordinator_ping_pargs args;
   args.request = &nothing;
   CallFrame& frame = CallFrame::encode("ping", args);

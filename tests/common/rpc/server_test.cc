@@ -68,7 +68,7 @@ TEST(ServerListens, ReportsListenErrors) {
 TEST(Server, ClosesAndLogsOnGarbage) {
   Served served;
   served.start();
-  expect_closed(served, framed("garbage, garbage"), "it is no message of Thrift's binary protocol");
+  expect_closed(served, framed("garbage, garbage"), "not a Thrift binary protocol message");
   expect_closed(served, declared(0), "empty frame");
   expect_closed(served, "GET / HTTP/1.1\r\n\r\n", "exceeds the limit of 1048576 bytes");
   EXPECT_EQ(served.server->figures().dropped, 3u);
