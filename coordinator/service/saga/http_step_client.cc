@@ -13,7 +13,7 @@ sagas::Answer answer_of(int status, std::string body) {
   // The body is a JSON object with the reason, or plain text.
   const auto json = json::parse_value(body);
   if (json && json->type() == typeid(json::Object)) {
-    const auto why = json->extract<json::Object>()->get("why");
+    const auto why = json->extract<json::Object>()->get("reason");
     if (why.isString()) body = why.extract<std::string>();
   }
   if (status == 409) return {Kind::refused, std::move(body)};
